@@ -19,7 +19,6 @@ use quorate_value::{Dict, Key};
 use quorate_vars::{OwnPlugins, SharedVars};
 use resolved::{Caller, Resolved};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicU8;
 use std::sync::{Arc, Mutex};
 
 /// Flags about hosts, variables and connections.

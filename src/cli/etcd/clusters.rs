@@ -7,7 +7,6 @@ pub(super) use quorate_looking::backups::relative;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_operations::EtcdRun;
 use quorate_playbook::playbook::Task;
-use quorate_run::Run;
 use quorate_value::{Dict, Span};
 use std::collections::HashSet;
 use std::sync::Arc;

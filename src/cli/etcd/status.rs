@@ -33,9 +33,7 @@ use quorate_planner::clients::{Clients, Fault, WantedClients};
 use quorate_planner::facts::MemberReport;
 use quorate_planner::{Facts, Finding, Inventory, Reason};
 use quorate_report::display;
-use quorate_run::Run;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// With `--watch`, the files of clients are read at this interval. The members are queried more often.

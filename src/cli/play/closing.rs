@@ -9,7 +9,6 @@ use quorate_looking::reach::ClusterConnections;
 use quorate_operations::EtcdRun;
 use quorate_report::progress::Progress;
 use quorate_report::{DefaultCallback, Event, EventSink as _, Recap, RunningSteps, ShortView};
-use quorate_run::Run;
 use std::io::IsTerminal as _;
 use std::sync::Arc;
 

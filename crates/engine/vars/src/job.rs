@@ -5,8 +5,8 @@
 //!
 //! **Invariant:** nothing here affects other runs, not even `ansible-runner run` on a folder that stays.
 
-use super::{TaskScope, render, specified};
-use quorate_value::{Str, Value, str_of};
+use super::{TaskScope, specified};
+use quorate_value::{Value, str_of};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

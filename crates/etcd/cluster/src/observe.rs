@@ -15,7 +15,6 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures::future::{Either, join_all, select};
-use serde::{Deserialize, Serialize};
 
 use crate::client::{Access, MemberClient};
 use crate::endpoint::{Endpoint, Scheme, place, same_place};
@@ -23,7 +22,7 @@ use crate::error::{Answer, EtcdError};
 use crate::id::MemberId;
 use crate::metrics;
 use crate::observation::{
-    EndpointProbe, EndpointResponses, ListedMember, Observation, SeenMember, StatusResponse, member_list,
+    EndpointProbe, EndpointResponses, ListedMember, Observation, StatusResponse, member_list,
 };
 use crate::peer_http::{self, PeerMembers};
 

@@ -6,10 +6,9 @@
 //! Not here: raft traffic, and anything that changes a cluster.
 
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client::Access;
-use crate::dial::{BoxStream, Protocol};
+use crate::dial::Protocol;
 use crate::endpoint::Endpoint;
 use crate::error::EtcdError;
 pub use crate::http::HttpAnswer;

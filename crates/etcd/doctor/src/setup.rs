@@ -63,7 +63,7 @@ pub struct Setup {
 /// https and certificates for peers, whatever the member list has. Fewer than three would lose their quorum on the way.
 pub fn announce_tls(all: &[Option<&Setup>]) -> bool {
     let announces = |setup: &Setup| {
-        setup.next("initial-advertise-peer-urls").is_some_and(|url| quorate_planner::endpoint::has_tls(url))
+        setup.next("initial-advertise-peer-urls").is_some_and(quorate_planner::endpoint::has_tls)
             && ["peer-cert-file", "peer-trusted-ca-file"].iter().all(|name| setup.next(name).is_some())
     };
     all.len() > 2 && all.iter().all(|setup| setup.is_some_and(announces))

@@ -15,8 +15,6 @@ use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 

@@ -23,7 +23,6 @@ use quorate_looking::context::refusal::RefusedStep;
 use quorate_playbook::playbook::{InheritedKeyword, Loop, number};
 use quorate_playbook::program::{Step, StepId};
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_value::{Value, str_of};
 use quorate_vars::{TaskScope, render};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ use crate::shell::UpgradedPackages;
 use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{EtcdContext, text};
 use quorate_planner::Runtime;
-use quorate_run::actions::{ActionCall, remote};
+use quorate_run::actions::remote;
 use quorate_value::{Dict, Value, dict, str_of};
 
 /// Shell script that prints the packages whose upgrade would restart the member now. Debian's maintainer scripts check

@@ -18,7 +18,6 @@ use quorate_looking::EtcdCall;
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::lock::{KEY, RELEASE_TIMEOUT, endpoints, identity, is_dead};
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 

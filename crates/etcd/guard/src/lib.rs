@@ -32,18 +32,14 @@ pub mod watch;
 mod words;
 
 pub use change::PermittedChange;
-use group::GroupDecision;
 pub use question::Intent;
-use quorate_etcd::guard::GrantNote;
 use quorate_etcd::{
-    Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId,
-    Observation, RefusalReason, SeenMember, TargetMember, check_step,
+    Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, MemberCondition, Observation, SeenMember,
+    TargetMember,
 };
-use quorate_looking::context::cluster::{Cluster, EtcdContext};
+use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::memory::Memory;
-use quorate_looking::reach::ClusterConnections;
-use quorate_looking::routes::{self, FailedAttempts, HelperRoute};
 use quorate_looking::{EtcdCall, advice};
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
@@ -54,7 +50,6 @@ pub use settle::Permit;
 use settle::{SettleCondition, StoppedMember};
 use shell::DetectedAction;
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 

@@ -12,7 +12,6 @@ use super::shell::DetectedAction;
 use super::{Guard, GuardRequest};
 use quorate_looking::context::cluster::{EtcdContext, text};
 use quorate_looking::context::refusal::RefusedStep;
-use quorate_planner::Runtime;
 use quorate_report::Event;
 
 /// The effect of a command on members that are pods.

@@ -16,9 +16,7 @@ use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_value::{Dict, Value, dict};
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 impl Guard {

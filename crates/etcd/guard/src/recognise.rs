@@ -12,7 +12,7 @@ use super::shell::{self, DetectedAction};
 pub(super) use super::shell::{PodSelection, Subject};
 use super::{runtime, words};
 use quorate_host::Runtime;
-use quorate_looking::context::cluster::{EtcdContext, MANIFEST, data_directories, text};
+use quorate_looking::context::cluster::{MANIFEST, data_directories, text};
 use quorate_run::actions::ActionCall;
 use quorate_value::{Dict, Value, dict, str_of};
 

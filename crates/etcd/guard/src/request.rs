@@ -6,21 +6,16 @@ use crate::{
 };
 use quorate_etcd::guard::GrantNote;
 use quorate_etcd::{
-    Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId,
-    Observation, RefusalReason, SeenMember, TargetMember, check_step,
+    Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId, Observation, RefusalReason,
+    TargetMember, check_step,
 };
+use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
-use quorate_looking::memory::Memory;
 use quorate_looking::reach::ClusterConnections;
-use quorate_looking::routes::{self, FailedAttempts, HelperRoute};
-use quorate_looking::{EtcdCall, advice};
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_value::Dict;
-use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 pub(crate) struct GuardRequest<'a> {

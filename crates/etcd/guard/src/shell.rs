@@ -106,7 +106,7 @@ pub(crate) struct DetectedAction {
 }
 
 impl DetectedAction {
-    pub fn unit(kind: DetectedEffect, unit: &str) -> Self {
+    pub(crate) fn unit(kind: DetectedEffect, unit: &str) -> Self {
         DetectedAction {
             kind,
             subject: Subject::Unit(unit.to_owned()),
@@ -115,20 +115,20 @@ impl DetectedAction {
         }
     }
 
-    pub fn host(kind: DetectedEffect) -> Self {
+    pub(crate) fn host(kind: DetectedEffect) -> Self {
         DetectedAction { kind, subject: Subject::Host, returns_early: true, is_scheduled: false }
     }
 }
 
 impl DetectedAction {
     /// An upgrade of packages that run a member.
-    pub fn upgrade(refreshed: bool, has_version: bool) -> Self {
+    pub(crate) fn upgrade(refreshed: bool, has_version: bool) -> Self {
         let subject = Subject::Packages(UpgradedPackages { refreshed, has_version });
         DetectedAction { kind: DetectedEffect::Restart, subject, returns_early: false, is_scheduled: false }
     }
 
     /// Deleting or moving a path, which stops a member whose data is there.
-    pub fn path(path: &str) -> Self {
+    pub(crate) fn path(path: &str) -> Self {
         DetectedAction {
             kind: DetectedEffect::Stop,
             subject: Subject::Path(path.to_owned()),

@@ -21,7 +21,6 @@ use quorate_looking::routes::HelperRoute;
 use quorate_looking::{EtcdCall, advice, inventory, trial};
 use quorate_planner::facts::{NextStart, Process};
 use quorate_planner::{Hazard, Reason, Request, Runtime};
-use quorate_run::actions::ActionCall;
 use quorate_value::{Key, Value, dict, str_of};
 
 /// Whether a start with the present files may follow the stop in this task. The roles' own stops come with a trial of what

@@ -12,7 +12,7 @@ use quorate_looking::patroni::keys;
 use quorate_looking::reach::ClusterConnections;
 use quorate_planner::clients::PauseOwner;
 use quorate_report::Event;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::task::JoinHandle;

@@ -35,7 +35,7 @@ pub fn last_fatal(lines: Vec<Line>) -> Option<String> {
 }
 
 fn timestamp(text: &str) -> Option<f64> {
-    Some(text.parse::<jiff::Timestamp>().ok()?.as_millisecond() as f64 / 1000.0)
+    Some(text.parse::<jiff::Timestamp>().ok()?.as_duration().as_secs_f64())
 }
 
 /// `None` for noise, and for a line with the names of keys.

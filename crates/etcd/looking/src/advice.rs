@@ -13,7 +13,6 @@ use quorate_planner::clients::Fault;
 use quorate_planner::clients::secrets::{KeyCopy, VAULT};
 use quorate_planner::setup::SetupRefusal;
 use quorate_planner::{Advice, Cure, Facts, Inventory, Reason, Request};
-use quorate_run::actions::ActionCall;
 use quorate_value::to_json;
 use serde::Deserialize;
 use std::time::Duration;

@@ -7,13 +7,11 @@
 
 pub mod facts;
 
-use super::inventory;
 use crate::context::cluster::{EtcdContext, text, value};
 use futures::future::BoxFuture;
 use quorate_connect::ConnectionKind;
 use quorate_connect::kubectl::KubectlOptions;
-use quorate_etcd::{Address, BoxStream, ClusterSpec, Dialer, Endpoint};
-use quorate_planner::Runtime;
+use quorate_etcd::{Address, BoxStream, Dialer, Endpoint};
 use quorate_pods::{Definition, Error, Set};
 use quorate_value::{Value, str_of};
 use std::collections::HashMap;

@@ -18,7 +18,6 @@ use quorate_etcd::{
 use quorate_journal::forecast::{ANNOUNCED, is_planned};
 use quorate_module::args::Args;
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Value, dict, str_of};
 use std::path::PathBuf;

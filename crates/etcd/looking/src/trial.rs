@@ -11,7 +11,6 @@ use super::inventory;
 use crate::context::cluster::{EtcdContext, inventories};
 use crate::context::refusal::RefusedStep;
 use futures::future::join_all;
-use quorate_planner::Runtime;
 use quorate_planner::setting::Setting;
 use quorate_protocol::Job;
 use quorate_report::Event;

@@ -14,7 +14,6 @@ use quorate_etcd::{ExpectedState, Observation, SeenMember, SettleTiming, wait_se
 use quorate_host::Question;
 use quorate_host::member::Activity;
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_vars::specified;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

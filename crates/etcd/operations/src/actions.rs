@@ -26,7 +26,6 @@ use quorate_etcd::Address;
 use quorate_looking::EtcdCall;
 use quorate_looking::context::arguments::{checked, endpoint, required};
 use quorate_looking::context::cluster::{EtcdContext, Pki};
-use quorate_run::actions::{ActionCall, ActionResult};
 use quorate_run::task::TaskFailure;
 use quorate_value::Dict;
 use std::path::PathBuf;

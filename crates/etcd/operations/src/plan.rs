@@ -25,7 +25,6 @@ pub use verify::diagnose;
 
 use quorate_looking::EtcdCall;
 use quorate_looking::session::EtcdSession;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::Dict;
 

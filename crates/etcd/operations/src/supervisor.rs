@@ -4,10 +4,9 @@ use super::actions::FUNCTIONS;
 use crate::plan::Operations;
 use futures::future::BoxFuture;
 use quorate_connect::Pool;
-use quorate_guard::{self as guard, Guard};
+use quorate_guard::Guard;
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::memory::Memory;
-use quorate_looking::preview::Preview;
 use quorate_looking::probe::ClusterProbes;
 use quorate_looking::{EtcdCall, advice};
 use quorate_playbook::program::{Step, StepId};
@@ -17,7 +16,6 @@ use quorate_run::actions::{ActionCall, ActionResult};
 use quorate_run::supervisor::{Permit, Supervisor};
 use quorate_run::task::TaskFailure;
 use quorate_vars::SharedVars;
-use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
 /// A run, with the state that it has for its clusters.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use quorate_connect::Channel;
 use quorate_connect::kubectl::KubectlOptions;
 use serde_json::Value as Json;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::UnixStream;
 
 use crate::{Error, Result, is_name, one_line, text};

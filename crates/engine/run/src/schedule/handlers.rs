@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 impl Schedule {
     /// The handlers of the play, by number.
-    pub fn handlers(&self) -> Vec<Arc<Step>> {
+    pub(crate) fn handlers(&self) -> Vec<Arc<Step>> {
         let step = |slot: &Slot| match &slot.node {
             SlotContent::Step(step) => Some(step.clone()),
             _ => None,
@@ -23,7 +23,7 @@ impl Schedule {
     }
 
     /// Records that a host has notified a handler. Returns false if it had done so before.
-    pub fn notify(&mut self, host: usize, handler: usize) -> bool {
+    pub(crate) fn notify(&mut self, host: usize, handler: usize) -> bool {
         self.hosts[host].notified.insert(handler)
     }
 

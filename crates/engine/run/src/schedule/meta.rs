@@ -24,7 +24,7 @@ pub(crate) enum MetaAction {
 
 impl MetaAction {
     /// Every action with its name.
-    pub const ALL: [(&'static str, MetaAction); 10] = [
+    pub(crate) const ALL: [(&'static str, MetaAction); 10] = [
         ("noop", MetaAction::Noop),
         ("flush_handlers", MetaAction::FlushHandlers),
         ("refresh_inventory", MetaAction::RefreshInventory),

@@ -5,7 +5,7 @@ use crate::inventory::{self, process_arguments};
 use crate::{EtcdCall, pods};
 use quorate_connect::{Blob, Link};
 use quorate_protocol::{Job, hex};
-use quorate_run::actions::{ActionCall, files};
+use quorate_run::actions::files;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::io::Write;

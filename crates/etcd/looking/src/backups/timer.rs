@@ -9,7 +9,6 @@ use crate::{EtcdCall, discovery, inventory};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_etcd::{Scheme, SpecMember};
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_store::archive;
 use quorate_store::file::{Format, Source};

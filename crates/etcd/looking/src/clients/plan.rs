@@ -13,7 +13,6 @@ use quorate_planner::Release;
 use quorate_planner::clients::endpoints::{self, ClientEndpoint, Stale, pair};
 use quorate_planner::clients::{Fault, WantedClients, faults, operations};
 use quorate_run::FailureCause;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeSet;

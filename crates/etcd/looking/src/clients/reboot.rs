@@ -8,7 +8,7 @@ use crate::patroni::keys;
 use crate::reach::ClusterConnections;
 use crate::{advice, inventory};
 use quorate_planner::clients::{Clients, Fault, operations};
-use quorate_planner::{Facts, Finding, Runtime, Upkeep};
+use quorate_planner::{Facts, Finding, Upkeep};
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use quorate_vars::TaskScope;

@@ -11,7 +11,6 @@ use crate::reach::ClusterConnections;
 use futures::future::join_all;
 use quorate_connect::ConnectionKind;
 use quorate_planner::clients::secrets::{self, Content, Lacking, Means};
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::Value;
 use quorate_vars::{TaskScope, job};

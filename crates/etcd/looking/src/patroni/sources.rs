@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 const MEMBERS: [&str; 5] = ["proxy", "url", "srv", "hosts", "host"];
 
 #[derive(Default)]
-pub struct Sources {
+pub(super) struct Sources {
     files: Vec<Value>,
     /// `NAME=VALUE`, separated by NUL.
     environment: Zeroizing<String>,
@@ -17,7 +17,7 @@ pub struct Sources {
 
 impl Sources {
     /// `None` if a text is not valid YAML.
-    pub fn parse(texts: &[&str], environment: String) -> Option<Self> {
+    pub(super) fn parse(texts: &[&str], environment: String) -> Option<Self> {
         let mut sources = Sources { files: Vec::new(), environment: Zeroizing::new(environment) };
         let inline = sources.variable("configuration").filter(|_| texts.is_empty());
         let parse = |text| Some(quorate_yaml::parse(text, FileId::default()).ok()?.root.to_value());
@@ -25,7 +25,7 @@ impl Sources {
         Some(sources)
     }
 
-    pub fn of(file: Value) -> Self {
+    pub(super) fn of(file: Value) -> Self {
         Sources { files: vec![file], ..Self::default() }
     }
 
@@ -41,7 +41,7 @@ impl Sources {
     }
 
     /// A setting. The items of a list are separated by commas.
-    pub fn text(&self, path: &str) -> Option<String> {
+    pub(super) fn text(&self, path: &str) -> Option<String> {
         self.variable(path).map(str::to_owned).or_else(|| {
             let value = self.in_files(path).filter(|it| !it.is_null())?;
             let items = value.as_list().unwrap_or(std::slice::from_ref(value));
@@ -56,12 +56,12 @@ impl Sources {
     }
 
     /// The path of the setting that names the members, and its value.
-    pub fn members(&self, section: &str) -> Option<(String, String)> {
+    pub(super) fn members(&self, section: &str) -> Option<(String, String)> {
         let mut paths = MEMBERS.iter().map(|name| format!("{section}.{name}"));
         paths.find_map(|path| self.text(&path).map(|text| (path, text)))
     }
 
-    pub fn endpoints(&self, section: &str) -> Vec<String> {
+    pub(super) fn endpoints(&self, section: &str) -> Vec<String> {
         let text = self.members(section).unwrap_or_default().1;
         // a variable may have a list in YAML's flow style
         let list = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(&text);

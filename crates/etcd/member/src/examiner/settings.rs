@@ -120,7 +120,7 @@ impl StartSettings {
             settings.start.paths = spec.paths();
         } else if !plain::prefix(process).is_empty() {
             settings.commands.push((plain::command_line(&name).to_vec(), "its command line".to_owned()));
-        } else if Runtime::of(&process) == Some(Runtime::Systemd) {
+        } else if Runtime::of(process) == Some(Runtime::Systemd) {
             let mut properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
             if version == Some(UnitVersion::Written) {
                 (properties, settings.other_lines) = written::properties(&properties, unit, read);

@@ -17,7 +17,7 @@ use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_protocol::{hash_of, hex};
 use quorate_system::users;
-use quorate_value::{Dict, Value, str_of, to_json};
+use quorate_value::{Dict, Value, to_json};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};

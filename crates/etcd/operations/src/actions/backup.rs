@@ -18,7 +18,6 @@ use quorate_module::args::Args;
 use quorate_planner::clients::secrets::VAULT;
 use quorate_report::Event;
 use quorate_run::FailureCause;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_store::catalogue::{self, Catalogue, Entry, Flaw, Owner};
 use quorate_store::copies::{self, Policy};

@@ -10,7 +10,6 @@ use quorate_looking::facts::Patience;
 use quorate_looking::senders::differing_voters;
 use quorate_looking::session::EtcdSession;
 use quorate_looking::{EtcdCall, advice, clients};
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, to_json};
 

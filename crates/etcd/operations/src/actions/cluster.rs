@@ -14,7 +14,6 @@ use quorate_looking::session::EtcdSession;
 use quorate_looking::wait::Wait;
 use quorate_report::Event;
 use quorate_run::FailureCause;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::time::{Duration, Instant};

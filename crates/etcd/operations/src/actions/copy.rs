@@ -8,7 +8,7 @@ use quorate_data::{alarms, bolt, revision};
 use quorate_looking::backups::{self, saved_at};
 use quorate_looking::{EtcdCall, inventory};
 use quorate_protocol::hex;
-use quorate_run::actions::{ActionCall, files};
+use quorate_run::actions::files;
 use quorate_run::task::TaskFailure;
 use quorate_store::database::{self, Database};
 use quorate_value::{Dict, Value, dict};

@@ -4,7 +4,6 @@ use quorate_etcd::kv::ReadConsistency;
 use quorate_guard::Guard;
 use quorate_looking::EtcdCall;
 use quorate_looking::session::{EtcdSession, to_failure};
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, dict};
 use std::time::Duration;

@@ -13,7 +13,7 @@ use quorate_looking::EtcdCall;
 use quorate_looking::preview::Preview;
 use quorate_looking::reach::identity;
 use quorate_looking::routes::{HelperRoute, access};
-use quorate_run::actions::{ActionCall, remote};
+use quorate_run::actions::remote;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of, to_json};
 

@@ -9,7 +9,6 @@ use quorate_looking::EtcdCall;
 use quorate_looking::session::{EtcdSession, MemberRef, to_failure};
 use quorate_looking::wait::{Measure, Wait};
 use quorate_report::Event;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;

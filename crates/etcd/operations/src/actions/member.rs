@@ -19,7 +19,6 @@ use quorate_looking::EtcdCall;
 use quorate_looking::session::{EtcdSession, MemberRef, id_text, list, message, to_failure};
 use quorate_looking::wait::Wait;
 use quorate_module::FailureKind;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, dict};
 use std::time::Duration;

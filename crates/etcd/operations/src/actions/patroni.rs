@@ -25,7 +25,6 @@ use quorate_looking::{EtcdCall, clients};
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
 use quorate_planner::clients::{Api, UnitState, auth, configuration, operations};
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::quote::shell;
 use quorate_value::{Dict, Value, dict};

@@ -14,7 +14,6 @@ use quorate_looking::wait::Wait;
 use quorate_looking::{EtcdCall, inventory};
 use quorate_planner::Runtime;
 use quorate_protocol::Job;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;

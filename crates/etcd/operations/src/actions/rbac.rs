@@ -8,7 +8,6 @@ use quorate_looking::EtcdCall;
 use quorate_looking::clients::certificates::common_name;
 use quorate_looking::clients::logins::patroni_without_login;
 use quorate_looking::session::{EtcdSession, to_failure};
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, dict};
 use zeroize::Zeroizing;

@@ -13,7 +13,6 @@ use super::checked;
 use quorate_http::{self as http, HttpRequest};
 use quorate_looking::EtcdCall;
 use quorate_module::files::Algorithm;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;

@@ -10,7 +10,7 @@
 use super::checked;
 use quorate_looking::EtcdCall;
 use quorate_module::args::nearest;
-use quorate_run::actions::{ActionCall, remote};
+use quorate_run::actions::remote;
 use quorate_run::task::TaskFailure;
 use quorate_settings::releases::Kind::{self, Bool, Count, List, Nanoseconds, Security, Text};
 use quorate_settings::releases::{KEYS, Known, NEWEST, SECURITY, carry_over, nanoseconds};

@@ -5,7 +5,7 @@
 
 use quorate_looking::EtcdCall;
 use quorate_module::args::Args;
-use quorate_run::actions::{ActionCall, remote};
+use quorate_run::actions::remote;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::path::Path;

@@ -5,11 +5,10 @@
 
 mod details;
 
-use super::addresses::Rewrite;
 use super::preparation::{Preparation, Situation};
-use super::{cluster_steps, removal, removed_host, request, restore};
+use super::{cluster_steps, removal, request, restore};
 use details::add_details;
-use quorate_etcd::{ClusterSpec, MemberId, Observation, SeenMember};
+use quorate_etcd::{MemberId, Observation, SeenMember};
 use quorate_guard::Guard;
 use quorate_looking::backups::Backups;
 use quorate_looking::context::cluster::{EtcdContext, inventories};
@@ -17,17 +16,12 @@ use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::facts::{self, Patience, Volumes};
 use quorate_looking::session::EtcdSession;
 use quorate_looking::{inventory, lock, salvage, trial};
-use quorate_planner::facts::{Health, Member};
-use quorate_planner::{
-    Doubt, Facts, Finding, Inventory, Operation, Plan, Precaution, Removal, Request, Step,
-};
+use quorate_planner::{Doubt, Facts, Finding, Inventory, Operation, Plan, Precaution, Request, Step};
 use quorate_playbook::program;
-use quorate_report::Event;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -441,7 +435,7 @@ async fn take_precautions(session: &EtcdSession<'_>, facts: &Facts, plan: &Plan)
             // It writes a copy of the data.
             Precaution::Salvage { .. } if is_dry(session) => {}
             Precaution::Salvage { host, peer } => {
-                Box::pin(trial::check_salvage(&context, host, peer)).await?
+                Box::pin(trial::check_salvage(&context, host, peer)).await?;
             }
             Precaution::Ports => Box::pin(super::ports::before_steps(session, facts, plan)).await?,
         }

@@ -15,7 +15,7 @@ use quorate_looking::context::cluster::{EtcdContext, text};
 use quorate_looking::session::EtcdSession;
 use quorate_looking::{inventory, report};
 use quorate_planner::facts::Health;
-use quorate_planner::{Facts, Plan, Request, Runtime, Step};
+use quorate_planner::{Facts, Plan, Runtime, Step};
 use quorate_report::Event;
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;

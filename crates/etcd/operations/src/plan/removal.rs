@@ -8,7 +8,6 @@ use quorate_looking::context::cluster::flag;
 use quorate_planner::{Plan, Removal, Step};
 use quorate_report::Event;
 use quorate_run::FailureCause;
-use quorate_run::actions::ActionCall;
 use quorate_run::task::TaskFailure;
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};

@@ -2,36 +2,36 @@
 //!
 //! Not here: the formats and algorithms (`system::pki`).
 
-pub mod certificate;
-pub mod privatekey;
-pub mod request;
+pub(crate) mod certificate;
+pub(crate) mod privatekey;
+pub(crate) mod request;
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, FileKind};
 use quorate_module::spec::Param;
 use quorate_module::{Ctx, Failure, Outcome};
 use quorate_pki::key::PrivateKey;
-use quorate_pki::{PkiError, keyfile};
+use quorate_pki::keyfile;
 use quorate_system::process::errno;
 use quorate_value::{Str, Value};
 use std::io;
 
 /// The collection of these modules.
-pub const COLLECTION: &str = "community.crypto";
+pub(crate) const COLLECTION: &str = "community.crypto";
 
 /// `select_crypto_backend`, which all these modules accept and ignore.
-pub const BACKEND: Param = Param::str("select_crypto_backend")
+pub(crate) const BACKEND: Param = Param::str("select_crypto_backend")
     .choices(&["auto", "cryptography"])
     .default_str("auto")
     .doc("Accepted for compatibility; has no effect.");
 
 /// The text of Python's exception for a file error.
-pub fn python_error(path: &str, error: &io::Error) -> String {
+pub(crate) fn python_error(path: &str, error: &io::Error) -> String {
     format!("{}: '{path}'", errno(error))
 }
 
 /// The input of an `_info` module: `content`, or the file at `path`. `what` is its name in the error message.
-pub fn info_input(args: &Args, what: &str) -> Result<Vec<u8>, Failure> {
+pub(crate) fn info_input(args: &Args, what: &str) -> Result<Vec<u8>, Failure> {
     if let Some(text) = args.str("content") {
         return Ok(text.as_bytes().to_vec());
     }
@@ -42,7 +42,7 @@ pub fn info_input(args: &Args, what: &str) -> Result<Vec<u8>, Failure> {
 }
 
 /// Reads a file; `None` if it does not exist.
-pub fn read(path: &str) -> Result<Option<Vec<u8>>, Failure> {
+pub(crate) fn read(path: &str) -> Result<Option<Vec<u8>>, Failure> {
     match std::fs::read(path) {
         Ok(content) => Ok(Some(content)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -53,7 +53,7 @@ pub fn read(path: &str) -> Result<Option<Vec<u8>>, Failure> {
 }
 
 /// Returns a failure if the directory of a file does not exist.
-pub fn need_directory(path: &str) -> Result<(), Failure> {
+pub(crate) fn need_directory(path: &str) -> Result<(), Failure> {
     let directory = match path.rsplit_once('/') {
         Some(("", _)) => "/",
         Some((directory, _)) => directory,
@@ -67,7 +67,7 @@ pub fn need_directory(path: &str) -> Result<(), Failure> {
 }
 
 /// The file that a module manages.
-pub struct ManagedFile<'a> {
+pub(crate) struct ManagedFile<'a> {
     /// The path of the file.
     pub path: &'a str,
     /// The module's arguments, for `backup` and the file attributes.
@@ -78,7 +78,7 @@ pub struct ManagedFile<'a> {
 
 impl ManagedFile<'_> {
     /// The attributes that the file should have.
-    pub fn wanted_attributes(&self) -> files::WantedAttributes {
+    pub(crate) fn wanted_attributes(&self) -> files::WantedAttributes {
         let mut wanted = self.args.wanted_attributes();
         if wanted.mode.is_none() {
             wanted.mode = self.mode.map(Value::from);
@@ -87,7 +87,7 @@ impl ManagedFile<'_> {
     }
 
     /// Replaces the content. Returns the path of the backup if the task requests one.
-    pub fn write(&self, content: &[u8]) -> Result<Option<String>, Failure> {
+    pub(crate) fn write(&self, content: &[u8]) -> Result<Option<String>, Failure> {
         let backup = self.back_up()?;
         files::write(self.path, content, &self.wanted_attributes())?;
         Ok(backup)
@@ -98,7 +98,7 @@ impl ManagedFile<'_> {
     }
 
     /// Sets the attributes of an existing file. Returns whether any of them had to change.
-    pub fn apply_attributes(&self, ctx: &Ctx) -> Result<bool, Failure> {
+    pub(crate) fn apply_attributes(&self, ctx: &Ctx) -> Result<bool, Failure> {
         if FileKind::at(self.path) == FileKind::Absent {
             return Ok(false);
         }
@@ -106,7 +106,7 @@ impl ManagedFile<'_> {
     }
 
     /// Removes the file. Returns whether it existed, and the path of the backup if the task requests one.
-    pub fn remove(&self, ctx: &Ctx) -> Result<(bool, Option<String>), Failure> {
+    pub(crate) fn remove(&self, ctx: &Ctx) -> Result<(bool, Option<String>), Failure> {
         if FileKind::at(self.path) == FileKind::Absent {
             return Ok((false, None));
         }
@@ -126,7 +126,7 @@ impl ManagedFile<'_> {
 }
 
 /// Adds `backup_file` if there is a backup.
-pub fn with_copy(outcome: Outcome, backup: Option<String>) -> Outcome {
+pub(crate) fn with_copy(outcome: Outcome, backup: Option<String>) -> Outcome {
     match backup {
         Some(backup) => outcome.with("backup_file", backup),
         None => outcome,
@@ -134,14 +134,14 @@ pub fn with_copy(outcome: Outcome, backup: Option<String>) -> Outcome {
 }
 
 /// The content of a file for a result, marked as secret if `secret` is true.
-pub fn content(bytes: &[u8], secret: bool) -> Value {
+pub(crate) fn content(bytes: &[u8], secret: bool) -> Value {
     let text = Str::from(String::from_utf8_lossy(bytes).into_owned());
     Value::Str(if secret { text.secret() } else { text })
 }
 
 /// Loads a private key. `names` are the parameters for its path, its content and its passphrase. `missing` returns the
 /// message for a path that does not exist.
-pub fn private_key(
+pub(crate) fn private_key(
     args: &Args,
     names: [&str; 3],
     missing: impl Fn(&str) -> Option<String>,
@@ -163,7 +163,12 @@ pub fn private_key(
 }
 
 /// The content of a file that must exist, or the string in the parameter `text`; `None` if the task sets neither.
-pub fn read_argument(args: &Args, path: &str, text: &str, what: &str) -> Result<Option<Vec<u8>>, Failure> {
+pub(crate) fn read_argument(
+    args: &Args,
+    path: &str,
+    text: &str,
+    what: &str,
+) -> Result<Option<Vec<u8>>, Failure> {
     if let Some(text) = args.str(text) {
         return Ok(Some(text.as_bytes().to_vec()));
     }

@@ -61,7 +61,7 @@ enum Signer {
 }
 
 /// The certificate that a task requests.
-pub struct WantedCertificate<'a> {
+pub(crate) struct WantedCertificate<'a> {
     args: &'a Args,
     request: Option<SigningRequest>,
     signer: Signer,
@@ -78,7 +78,7 @@ fn missing(what: &'static str) -> impl Fn(&str) -> Option<String> {
 
 impl<'a> WantedCertificate<'a> {
     /// Reads the task's arguments and the files in them.
-    pub fn of(args: &'a Args) -> Result<Self, Failure> {
+    pub(crate) fn of(args: &'a Args) -> Result<Self, Failure> {
         let own = match args.text("provider") {
             "selfsigned" => true,
             "ownca" => false,
@@ -220,7 +220,7 @@ impl<'a> WantedCertificate<'a> {
     }
 
     /// Whether an existing certificate matches the task.
-    pub fn matches(&self, existing: &Certificate) -> Result<bool, Failure> {
+    pub(crate) fn matches(&self, existing: &Certificate) -> Result<bool, Failure> {
         // check the certificate's own key, too, if the task has it
         if matches!(self.signer, Signer::Ca { .. }) {
             let names = ["privatekey_path", "privatekey_content", "privatekey_passphrase"];
@@ -263,7 +263,7 @@ impl<'a> WantedCertificate<'a> {
     }
 
     /// Creates the certificate.
-    pub fn create(&self) -> Result<Certificate, Failure> {
+    pub(crate) fn create(&self) -> Result<Certificate, Failure> {
         if self.not_after < self.not_before {
             return Err(Failure::new("The end of the validity period must be after its start."));
         }
@@ -279,7 +279,7 @@ impl<'a> WantedCertificate<'a> {
     }
 
     /// The entries for the results of all modules that create certificates.
-    pub fn facts(&self, now: &Certificate) -> Dict {
+    pub(crate) fn facts(&self, now: &Certificate) -> Dict {
         let mut facts = dict! {
             "notBefore" => times::show(now.not_before),
             "notAfter" => times::show(now.not_after),
@@ -299,12 +299,12 @@ fn argument(args: &Args, name: &str) -> Value {
 }
 
 /// The paths of the private key and the request.
-pub fn origins(args: &Args) -> Dict {
+pub(crate) fn origins(args: &Args) -> Dict {
     dict! {"privatekey" => argument(args, "privatekey_path"), "csr" => argument(args, "csr_path")}
 }
 
 /// The description of a certificate for a difference; empty if there is none.
-pub fn diff_side(content: Option<&[u8]>) -> Dict {
+pub(crate) fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
     let shown = Certificate::load(content)
         .and_then(|found| show::certificate(&found, Encoding::AsIs, FingerprintSet::One));

@@ -47,7 +47,7 @@ macro_rules! privatekey_params {
 pub(crate) use privatekey_params;
 
 /// The private key that a task requests.
-pub struct WantedKey<'a> {
+pub(crate) struct WantedKey<'a> {
     args: &'a Args,
     spec: KeySpec,
     passphrase: Option<&'a str>,
@@ -56,7 +56,7 @@ pub struct WantedKey<'a> {
 
 /// What the module must do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KeyAction {
+pub(crate) enum KeyAction {
     /// Keep the existing key.
     Keep,
     /// Write the same key in another format.
@@ -71,7 +71,7 @@ const WRONG_FORMAT: &str = "Key has wrong format. Will not proceed. To force reg
 
 impl<'a> WantedKey<'a> {
     /// Reads the task's arguments.
-    pub fn of(args: &'a Args) -> Result<Self, Failure> {
+    pub(crate) fn of(args: &'a Args) -> Result<Self, Failure> {
         let kind = args.text("type");
         let spec = match kind {
             "RSA" => KeySpec::Rsa(usize::try_from(args.int("size").unwrap_or(4096)).unwrap_or_default()),
@@ -96,7 +96,7 @@ impl<'a> WantedKey<'a> {
     }
 
     /// Loads an existing key; `None` if it cannot be read with the task's passphrase.
-    pub fn load(&self, content: &[u8]) -> Option<PrivateKey> {
+    pub(crate) fn load(&self, content: &[u8]) -> Option<PrivateKey> {
         if keyfile::format_of(content) == KeyFormat::Raw {
             if self.passphrase.is_some() {
                 return None;
@@ -117,7 +117,11 @@ impl<'a> WantedKey<'a> {
     }
 
     /// Decides what to do. `existing` is the content of the existing file, `key` the key in it if it can be read.
-    pub fn decide(&self, existing: Option<&[u8]>, key: Option<&PrivateKey>) -> Result<KeyAction, Failure> {
+    pub(crate) fn decide(
+        &self,
+        existing: Option<&[u8]>,
+        key: Option<&PrivateKey>,
+    ) -> Result<KeyAction, Failure> {
         let (Some(content), true) = (existing, self.regenerate != "always") else {
             return Ok(KeyAction::Generate);
         };
@@ -147,12 +151,12 @@ impl<'a> WantedKey<'a> {
     }
 
     /// Creates a new key.
-    pub fn generate(&self) -> Result<PrivateKey, Failure> {
+    pub(crate) fn generate(&self) -> Result<PrivateKey, Failure> {
         Ok(PrivateKey::generate(self.spec)?)
     }
 
     /// The content of the file for a key.
-    pub fn file_content(&self, key: &PrivateKey) -> Result<SecretBytes, Failure> {
+    pub(crate) fn file_content(&self, key: &PrivateKey) -> Result<SecretBytes, Failure> {
         if self.passphrase.is_some() && self.args.text("cipher") != "auto" {
             return Err(Failure::new("Cryptography backend can only use \"auto\" for cipher option."));
         }
@@ -160,7 +164,7 @@ impl<'a> WantedKey<'a> {
     }
 
     /// The description of a key for a difference; empty if there is no file.
-    pub fn diff_side(&self, content: Option<&[u8]>) -> Dict {
+    pub(crate) fn diff_side(&self, content: Option<&[u8]>) -> Dict {
         let Some(content) = content else { return Dict::new() };
         let unknown = dict! {"can_parse_key" => false, "key_is_consistent" => Value::Null};
         let Ok(key) = keyfile::load(content, self.passphrase) else { return unknown };
@@ -171,7 +175,7 @@ impl<'a> WantedKey<'a> {
     }
 
     /// The entries for the results of all modules that create private keys.
-    pub fn facts(&self, key: Option<&PrivateKey>) -> Dict {
+    pub(crate) fn facts(&self, key: Option<&PrivateKey>) -> Dict {
         let fingerprints = key
             .and_then(|key| key.public().ok())
             .map_or(Value::Null, |public| Value::dict(show::fingerprints(&public.der, FingerprintSet::All)));
@@ -182,7 +186,7 @@ impl<'a> WantedKey<'a> {
 }
 
 /// The same entries without a key.
-pub fn facts_without_key(args: &Args) -> Dict {
+pub(crate) fn facts_without_key(args: &Args) -> Dict {
     let mut facts = dict! {
         "size" => args.int("size").unwrap_or_default(),
         "type" => args.text("type"),
@@ -195,7 +199,7 @@ pub fn facts_without_key(args: &Args) -> Dict {
 }
 
 /// The content of a key for a result; in Base64 if the key has the format `raw`.
-pub fn result_content(content: &[u8]) -> Value {
+pub(crate) fn result_content(content: &[u8]) -> Value {
     if keyfile::format_of(content) == KeyFormat::Raw {
         use base64::Engine as _;
         let encoded = base64::engine::general_purpose::STANDARD.encode(content);

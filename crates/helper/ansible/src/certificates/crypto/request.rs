@@ -78,7 +78,7 @@ const PARTS: [(&str, &str); 7] = [
 ];
 
 /// The request that a task describes.
-pub struct WantedRequest<'a> {
+pub(crate) struct WantedRequest<'a> {
     args: &'a Args,
     subject: Vec<(String, String)>,
     alternative: Option<Vec<String>>,
@@ -94,7 +94,7 @@ fn values(key: &str, value: &Value) -> Vec<(String, String)> {
 
 impl<'a> WantedRequest<'a> {
     /// Reads the task's arguments.
-    pub fn of(args: &'a Args) -> Result<Self, Failure> {
+    pub(crate) fn of(args: &'a Args) -> Result<Self, Failure> {
         let mut subject: Vec<(String, String)> = PARTS
             .iter()
             .filter_map(|(name, param)| {
@@ -128,7 +128,7 @@ impl<'a> WantedRequest<'a> {
     }
 
     /// Loads the private key of the request.
-    pub fn key(&self) -> Result<PrivateKey, Failure> {
+    pub(crate) fn key(&self) -> Result<PrivateKey, Failure> {
         let names = ["privatekey_path", "privatekey_content", "privatekey_passphrase"];
         let key = super::private_key(self.args, names, |_| None)?;
         key.ok_or_else(|| Failure::new("one of privatekey_path and privatekey_content is required"))
@@ -208,7 +208,7 @@ impl<'a> WantedRequest<'a> {
     }
 
     /// Whether an existing request matches the task. Extensions that no parameter can set do not matter.
-    pub fn matches(&self, existing: &SigningRequest, key: &PrivateKey) -> Result<bool, Failure> {
+    pub(crate) fn matches(&self, existing: &SigningRequest, key: &PrivateKey) -> Result<bool, Failure> {
         const MANAGED: [&str; 9] = [
             ext::ALT_NAME,
             ext::KEY_USAGE,
@@ -244,13 +244,13 @@ impl<'a> WantedRequest<'a> {
     }
 
     /// Creates the request.
-    pub fn create(&self, key: &PrivateKey) -> Result<SigningRequest, Failure> {
+    pub(crate) fn create(&self, key: &PrivateKey) -> Result<SigningRequest, Failure> {
         let digest = Digest::named(self.args.text("digest"))?;
         Ok(SigningRequest::make(&self.subject()?, &self.extensions(key)?, key, digest)?)
     }
 
     /// The entries for the results of all modules that create requests.
-    pub fn facts(&self) -> Dict {
+    pub(crate) fn facts(&self) -> Dict {
         let list = |name: &str| match self.args.value(name) {
             Some(Value::List(items)) if !items.is_empty() => Value::List(items.clone()),
             _ => Value::Null,
@@ -281,7 +281,7 @@ impl<'a> WantedRequest<'a> {
 }
 
 /// The description of a request for a difference; empty if there is none.
-pub fn diff_side(content: Option<&[u8]>) -> Dict {
+pub(crate) fn diff_side(content: Option<&[u8]>) -> Dict {
     let Some(content) = content else { return Dict::new() };
     let shown = SigningRequest::load(content)
         .and_then(|request| show::request(&request, Encoding::AsIs, FingerprintSet::One));

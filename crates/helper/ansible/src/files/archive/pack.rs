@@ -4,7 +4,7 @@
 
 use super::Member;
 use std::fs::File;
-use std::io::{self, Read as _, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt as _;
 
 /// Creates an archive of these members.
