@@ -6,11 +6,14 @@
 //! **Invariant:** on each host, at most one helper per run and user starts jobs: a new one first waits until its
 //! predecessor has ended.
 
-use quorate_connect::{FleetLead, WorkerOutcome};
-use futures::future::BoxFuture;
-use quorate_connect::{Channel, Become, ConnectError, ConnectStage, Link, Pool, Target};
 use super::relay::{self, HostRequest, SentBecome, SentTarget};
-use super::{Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, USER, WorkerEntry, entry_json, new_id, new_key, parse_entry, parse_public_key};
+use super::{
+    Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, USER, WorkerEntry, entry_json,
+    new_id, new_key, parse_entry, parse_public_key,
+};
+use futures::future::BoxFuture;
+use quorate_connect::{Become, Channel, ConnectError, ConnectStage, Link, Pool, Target};
+use quorate_connect::{FleetLead, WorkerOutcome};
 use quorate_etcd::lock::{EtcdLock, LockError};
 use quorate_etcd::mirror::{Mirror, MirroredKeys};
 use quorate_value::{Dict, Value};
@@ -119,23 +122,50 @@ enum Holder {
 }
 
 impl FleetLead for Lead {
-    fn link<'a>(&'a self, pool: &'a Pool, target: &'a Target, escalation: Option<&'a Become>) -> BoxFuture<'a, Result<Arc<Link>, ConnectError>> { Box::pin(self.link(pool, target, escalation)) }
+    fn link<'a>(
+        &'a self,
+        pool: &'a Pool,
+        target: &'a Target,
+        escalation: Option<&'a Become>,
+    ) -> BoxFuture<'a, Result<Arc<Link>, ConnectError>> {
+        Box::pin(self.link(pool, target, escalation))
+    }
 
-    fn command<'a>(&'a self, target: &'a Target, line: &'a str) -> BoxFuture<'a, Result<Option<Channel>, ConnectError>> { Box::pin(self.command(target, line)) }
+    fn command<'a>(
+        &'a self,
+        target: &'a Target,
+        line: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Channel>, ConnectError>> {
+        Box::pin(self.command(target, line))
+    }
 
-    fn reset<'a>(&'a self, host: &'a str) -> BoxFuture<'a, ()> { Box::pin(self.reset(host)) }
+    fn reset<'a>(&'a self, host: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(self.reset(host))
+    }
 
-    fn end(&self) -> BoxFuture<'_, ()> { Box::pin(self.end()) }
+    fn end(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.end())
+    }
 
-    fn seal_with(&self, seal: [u8; 32]) { self.seal_with(seal); }
+    fn seal_with(&self, seal: [u8; 32]) {
+        self.seal_with(seal);
+    }
 
-    fn result_key(&self) -> [u8; 32] { self.result_key() }
+    fn result_key(&self) -> [u8; 32] {
+        self.result_key()
+    }
 
-    fn is_lost(&self) -> bool { self.is_lost() }
+    fn is_lost(&self) -> bool {
+        self.is_lost()
+    }
 
-    fn is_over(&self) -> bool { self.is_over() }
+    fn is_over(&self) -> bool {
+        self.is_over()
+    }
 
-    fn job_outcome(&self, target: &Target, escalation: Option<&Become>, name: &str) -> WorkerOutcome { self.job_outcome(target, escalation, name) }
+    fn job_outcome(&self, target: &Target, escalation: Option<&Become>, name: &str) -> WorkerOutcome {
+        self.job_outcome(target, escalation, name)
+    }
 }
 
 impl Lead {
@@ -414,11 +444,7 @@ impl Lead {
     }
 
     /// Starts a command line on a host; returns `None` if this controller has the host.
-    async fn command(
-        &self,
-        target: &Target,
-        line: &str,
-    ) -> Result<Option<Channel>, ConnectError> {
+    async fn command(&self, target: &Target, line: &str) -> Result<Option<Channel>, ConnectError> {
         let request = HostRequest::Command(SentTarget::of(target), line.to_owned());
         Ok(self.open(&target.host, &request).await?.map(|(_, channel)| channel))
     }

@@ -6,7 +6,7 @@
 //! **Invariant:** per channel and direction, at most [`WINDOW`] bytes wait for a slow reader, and they delay no other
 //! channel: a sender waits until the other side reports free space.
 
-use quorate_connect::{Channel, Become, ConnectError, ConnectStage, ConnectionKind, Target};
+use quorate_connect::{Become, Channel, ConnectError, ConnectStage, ConnectionKind, Target};
 use quorate_value::Str;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;

@@ -6,9 +6,12 @@
 //! **Invariant:** only the leader that is in etcd is accepted, with the key that it has published. As soon as this
 //! worker may have lost its lease, or there is another leader, it ends everything that runs for the old one.
 
-use quorate_connect::{ConnectError, Pool};
 use super::relay::{self, HostRequest};
-use super::{Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, WorkerEntry, entry_json, new_id, new_key, parse_entry, parse_public_key};
+use super::{
+    Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, WorkerEntry, entry_json, new_id,
+    new_key, parse_entry, parse_public_key,
+};
+use quorate_connect::{ConnectError, Pool};
 use quorate_etcd::lock::EtcdLock;
 use quorate_etcd::mirror::MirroredKeys;
 use russh::keys::PublicKey;

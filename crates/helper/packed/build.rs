@@ -10,11 +10,7 @@ use std::process::Command;
 
 fn main() {
     let manifest_dir = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it"));
-    let root = manifest_dir
-        .ancestors()
-        .nth(3)
-        .expect("this crate is three folders below the top")
-        .to_owned();
+    let root = manifest_dir.ancestors().nth(3).expect("this crate is three folders below the top").to_owned();
     let out = PathBuf::from(std::env::var("OUT_DIR").expect("cargo sets it"));
     let arch = std::env::var("CARGO_CFG_TARGET_ARCH").expect("cargo sets it");
     for folder in packaging(&root, &["--crates"]).lines() {

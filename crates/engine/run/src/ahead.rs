@@ -18,9 +18,9 @@
 use quorate_connect::{Blob, JobError, Link};
 use quorate_playbook::playbook::InheritedKeyword;
 use quorate_playbook::program::Step;
-use quorate_vars::{Position, TaskView};
 use quorate_protocol::Job;
 use quorate_value::{Dict, Value};
+use quorate_vars::{Position, TaskView};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::oneshot;

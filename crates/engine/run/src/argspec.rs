@@ -2,9 +2,9 @@
 //!
 //! Source: "Role argument validation" of Ansible's documentation; messages of ansible-core 2.19.
 
-use quorate_playbook::secrets::STARS;
 use quorate_module::args::{CheckedOn, convert};
 use quorate_module::spec::ParamType;
+use quorate_playbook::secrets::STARS;
 use quorate_value::{Dict, Value, str_of};
 
 /// Checks variables against the `options` of an entry point. Returns all errors, in the order of ansible-core.

@@ -14,14 +14,14 @@ use super::runner::Runner;
 use super::schedule::{Action, HostStatus, Included, Input, MetaAction, Schedule, StepFacts, StepResult};
 use super::task::{self, PlayEffect, TaskResult, registered};
 use crate::compile::include::{self, DynamicInclude};
+use futures::FutureExt as _;
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{InheritedKeyword, span_of};
 use quorate_playbook::program::{Slot, Step, StepId};
-use quorate_report::{Counts, Event, Status};
 use quorate_playbook::settings::release::Change;
-use quorate_vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, render};
-use futures::FutureExt as _;
+use quorate_report::{Counts, Event, Status};
 use quorate_value::{Dict, Span, Str, Value, dict, str_of};
+use quorate_vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, render};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -1107,7 +1107,10 @@ async fn check_against_plan(
     let key = key?;
     // not needed if the task sets check mode itself or changes no host, or if the plan does not predict its result
     let sets_check_mode = step.keywords.get(InheritedKeyword::CheckMode).is_some();
-    if sets_check_mode || quorate_playbook::playbook::actions::runs_again(step.module()) || plan.lets_run(&key) {
+    if sets_check_mode
+        || quorate_playbook::playbook::actions::runs_again(step.module())
+        || plan.lets_run(&key)
+    {
         return None;
     }
     let mut keywords = (*step.keywords).clone();

@@ -9,8 +9,8 @@ use super::task::{TaskResult, registered};
 use quorate_playbook::playbook::{InheritedKeyword, Task};
 use quorate_playbook::program::Step;
 use quorate_report::{Status, display};
-use quorate_vars::{PlayVars, TaskScope, render};
 use quorate_value::{Dict, Str, Value, dict, repr, str_of};
+use quorate_vars::{PlayVars, TaskScope, render};
 use std::sync::Arc;
 
 /// The user's decision.

@@ -6,12 +6,12 @@
 //! **Invariant:** this changes only the output. No result and no exit status depends on it.
 
 use super::FailureCause;
+use quorate_module::FailureKind;
 use quorate_playbook::playbook::span_of;
 use quorate_playbook::program::Step;
 use quorate_report::ErrorChain;
-use quorate_vars::{TaskScope, render};
-use quorate_module::FailureKind;
 use quorate_value::{Dict, JsonStyle, Span, Str, Value, str_of};
+use quorate_vars::{TaskScope, render};
 use std::sync::Arc;
 
 /// Values with more characters than this are not shown.
@@ -65,7 +65,8 @@ pub(super) fn chain(scope: &TaskScope, step: &Step, failure: &FailureDetails) ->
         // `fail` and `assert` with a message of the playbook need no advice
         let has_own_message = failure.result.get("msg").is_some_and(|msg| str_of(msg) != "Assertion failed");
         let remedy = || {
-            quorate_playbook::codes::remedy(code).filter(|_| code != "E0422" && !(code == "E0421" && has_own_message))
+            quorate_playbook::codes::remedy(code)
+                .filter(|_| code != "E0422" && !(code == "E0421" && has_own_message))
         };
         chain.help = chain.help.or(help).or_else(remedy);
     }

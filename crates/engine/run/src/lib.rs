@@ -78,25 +78,33 @@ const UNMASKED: u8 = u8::MAX;
 
 impl Run {
     /// A run that has not begun. `reader` gets its events.
-    pub fn new(shared: Arc<SharedVars>, pool: Pool, supervisor: Arc<dyn supervisor::Supervisor>, reader: Box<dyn FnMut(Event) + Send>) -> Self {
-        Self { shared, pool, supervisor,
-        interrupted: AtomicU8::new(0),
-        stopping: tokio::sync::Notify::new(),
-        contents: actions::ContentCache::default(),
-        payloads: actions::python_modules::Payloads::default(),
-        action_plugins: actions::action_plugins::Workers::default(),
-        clock: std::sync::OnceLock::new(),
-        members: std::sync::Mutex::default(),
-        running: std::sync::OnceLock::new(),
-        journal: std::sync::OnceLock::new(),
-        resume: std::sync::OnceLock::new(),
-        forecast: std::sync::OnceLock::new(),
-        saved_plan: std::sync::OnceLock::new(),
-        switches: actions::rollback::RollbackBlocks::default(),
-        summary: summary::RunSummary::default(),
-        events: std::sync::Mutex::new(reader),
-}
-}
+    pub fn new(
+        shared: Arc<SharedVars>,
+        pool: Pool,
+        supervisor: Arc<dyn supervisor::Supervisor>,
+        reader: Box<dyn FnMut(Event) + Send>,
+    ) -> Self {
+        Self {
+            shared,
+            pool,
+            supervisor,
+            interrupted: AtomicU8::new(0),
+            stopping: tokio::sync::Notify::new(),
+            contents: actions::ContentCache::default(),
+            payloads: actions::python_modules::Payloads::default(),
+            action_plugins: actions::action_plugins::Workers::default(),
+            clock: std::sync::OnceLock::new(),
+            members: std::sync::Mutex::default(),
+            running: std::sync::OnceLock::new(),
+            journal: std::sync::OnceLock::new(),
+            resume: std::sync::OnceLock::new(),
+            forecast: std::sync::OnceLock::new(),
+            saved_plan: std::sync::OnceLock::new(),
+            switches: actions::rollback::RollbackBlocks::default(),
+            summary: summary::RunSummary::default(),
+            events: std::sync::Mutex::new(reader),
+        }
+    }
 
     /// Emits an event to all readers.
     pub fn emit(&self, event: Event) {

@@ -11,8 +11,8 @@
 //! that share a volume.
 
 use quorate_playbook::playbook::{InheritedKeyword, Keywords};
-use quorate_vars::{TaskScope, render};
 use quorate_value::{Value, str_of};
+use quorate_vars::{TaskScope, render};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 

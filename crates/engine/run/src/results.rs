@@ -6,14 +6,14 @@ use super::batch::Batch;
 use super::includes::IncludeRequest;
 use super::runner::Runner;
 use super::task::{PROJECTIONS, PlayEffect, TaskResult, registered, shown, with_newer_keys};
+use quorate_inventory::{HashBehaviour, combine_into};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::program::Step;
 use quorate_playbook::program::steps::decides_where;
-use quorate_report::{Event, ReportedResult, Status};
 use quorate_playbook::settings::release::Change;
-use quorate_vars::{InventoryAddition, TaskScope};
-use quorate_inventory::{HashBehaviour, combine_into};
+use quorate_report::{Event, ReportedResult, Status};
 use quorate_value::{BigInt, Dict, Value};
+use quorate_vars::{InventoryAddition, TaskScope};
 use std::collections::HashSet;
 use std::sync::Arc;
 

@@ -14,8 +14,8 @@ use quorate_playbook::playbook::{InheritedKeyword, Play};
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::{Barrier, Program, StepContext, StepId, TagFilter};
 use quorate_report::{Event, Recap};
-use quorate_vars::{PlayVars, TaskScope, render};
 use quorate_value::{Dict, Value, str_of};
+use quorate_vars::{PlayVars, TaskScope, render};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, PoisonError};
 

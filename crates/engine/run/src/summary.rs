@@ -4,8 +4,8 @@
 //! them. A task can also set `quorate_confirm` to `NAME=VALUE`: the variable with which the same command makes the
 //! changes that it has only shown.
 
-use quorate_vars::{TaskScope, render};
 use quorate_value::{Value, str_of};
+use quorate_vars::{TaskScope, render};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 

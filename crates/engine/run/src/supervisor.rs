@@ -2,8 +2,8 @@
 
 use super::actions::{ActionCall, ActionResult};
 use super::task::TaskFailure;
-use quorate_playbook::program::{Step, StepId};
 use futures::future::BoxFuture;
+use quorate_playbook::program::{Step, StepId};
 use std::sync::Arc;
 
 /// Adds actions to a run, and decides whether its tasks may run.

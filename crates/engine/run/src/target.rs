@@ -9,8 +9,8 @@ use quorate_connect::{Become, ConnectionKind, Target, kubectl};
 use quorate_playbook::playbook::{InheritedKeyword, number, span_of};
 use quorate_playbook::program::Step;
 use quorate_playbook::settings::{SettingSource, Settings};
-use quorate_vars::{CommandLine, TaskScope, aliases, render};
 use quorate_value::{Span, Str, Value, str_of};
+use quorate_vars::{CommandLine, TaskScope, aliases, render};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -380,7 +380,8 @@ impl Sources<'_> {
         let key = if option == "exe" { "executable" } else { option };
         let written = self.settings.written(&format!("{method}_become_plugin"), key);
         let written = written.filter(|_| !matches!(general, SettingSource::Env(_))).map(str::to_owned);
-        let value = quorate_playbook::environment(&format!("ansible_{method}_{option}").to_uppercase()).or(written);
+        let value =
+            quorate_playbook::environment(&format!("ansible_{method}_{option}").to_uppercase()).or(written);
         value.filter(|text| !text.is_empty() || option == "flags")
     }
 }

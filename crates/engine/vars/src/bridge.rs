@@ -108,7 +108,9 @@ pub fn without_secrets(value: &Value, secrets: &[String]) -> Value {
     value.map_text(&|text| {
         let is_checksum = text.len() >= 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         let found = secrets.iter().filter(|secret| !is_checksum && text.contains(*secret));
-        found.fold(text.clone(), |text, secret| Str::from(text.replace(secret, quorate_playbook::secrets::STARS)))
+        found.fold(text.clone(), |text, secret| {
+            Str::from(text.replace(secret, quorate_playbook::secrets::STARS))
+        })
     })
 }
 

@@ -4,10 +4,10 @@
 //! In: the arguments of a task, rendered or as written; the parameters of the built-in module; the `options` in the
 //! documentation of the installed one.
 //!
-//! Not here: reading that documentation (`plugins`), running the module (`run/actions/remote.rs`).
+//! Not here: reading that documentation (`plugins`), running the module (`quorate_run`).
 
-use quorate_playbook::playbook::actions;
 use quorate_module::spec::{Param, Spec};
+use quorate_playbook::playbook::actions;
 use quorate_value::{Dict, Value, str_of};
 
 /// Whether the built-in module lacks one of the arguments, or a choice for one, and a module in Python could replace it.

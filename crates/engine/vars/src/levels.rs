@@ -8,10 +8,10 @@
 
 use super::PlayVars;
 use super::store::VarsSnapshot;
-use quorate_playbook::playbook::{RoleUse, TaskEntry};
-use quorate_playbook::program::StepContext;
 use indexmap::IndexSet;
 use quorate_inventory::{HashBehaviour, combine_into};
+use quorate_playbook::playbook::{RoleUse, TaskEntry};
+use quorate_playbook::program::StepContext;
 use quorate_value::{Dict, Key, Value};
 use std::convert::Infallible;
 use std::ops::ControlFlow;

@@ -123,8 +123,8 @@ fn salt_for(kind: &str) -> Result<String> {
 }
 
 fn options_of(call: &LookupCall, term: &str) -> Result<PasswordOptions> {
-    let own =
-        quorate_playbook::playbook::kv::parse_kv(&Str::new(term), false).map_err(|e| Error::runtime(e.to_string()))?;
+    let own = quorate_playbook::playbook::kv::parse_kv(&Str::new(term), false)
+        .map_err(|e| Error::runtime(e.to_string()))?;
     let known = ["_raw_params", "length", "chars", "seed", "encrypt", "ident"];
     if let Some(bad) = own.keys().filter_map(|k| k.as_str()).find(|k| !known.contains(k)) {
         return Err(Error::runtime(format!("Unrecognized parameter(s) given to password lookup: {bad}")));

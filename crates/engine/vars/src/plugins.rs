@@ -9,8 +9,8 @@
 
 use super::bridge::{Bridge, collection_paths, python};
 use super::{OwnPlugins, installed};
-use quorate_playbook::settings::Settings;
 use quorate_module::spec::Spec;
+use quorate_playbook::settings::Settings;
 use quorate_template::{Caller, Error, LookupCall, Result, TemplateSource, TemplateSyntax};
 use quorate_value::{Dict, Str, Value, dict, str_repr};
 use std::cell::Cell;

@@ -4,7 +4,10 @@
 use super::{TaskScope, lookups, specified};
 use quorate_playbook::settings::Settings;
 use quorate_playbook::settings::release::Change;
-use quorate_template::{Caller, Dialect, Engine, Error, FileAccess, LookupCall, Notice, RenderContext, Result, Surroundings, TemplateErrorKind, TemplateSource, TemplateSyntax, Var};
+use quorate_template::{
+    Caller, Dialect, Engine, Error, FileAccess, LookupCall, Notice, RenderContext, Result, Surroundings,
+    TemplateErrorKind, TemplateSource, TemplateSyntax, Var,
+};
 use quorate_value::{Dict, FileId, Span, Str, Value, dict};
 use std::cell::Cell;
 use std::path::{Path, PathBuf};

@@ -52,7 +52,8 @@ pub fn is_of_another_release(path: &Path) -> bool {
 
 /// Quorate's folder in the user's cache.
 pub fn cache() -> PathBuf {
-    let cache = quorate_playbook::environment("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let cache =
+        quorate_playbook::environment("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
     cache.unwrap_or_else(|| quorate_playbook::home().join(".cache")).join("quorate")
 }
 

@@ -9,10 +9,10 @@
 
 use super::OwnPlugins;
 use super::bridge::{Bridge, collection_paths, python};
-use quorate_playbook::playbook::short_name;
-use quorate_report::display;
-use quorate_playbook::settings::Settings;
 use quorate_inventory::{CallerError, InventoryPlugin, SourcePlugins, VarsSource};
+use quorate_playbook::playbook::short_name;
+use quorate_playbook::settings::Settings;
+use quorate_report::display;
 use quorate_value::{Dict, Value, dict, str_of, to_json};
 use quorate_vault::VaultSecrets;
 use std::collections::HashMap;
@@ -70,7 +70,8 @@ impl PythonSources {
     /// Sends a request, and returns the answer. `what` names the plug-in for an error.
     fn ask(&self, what: &str, mut request: Dict) -> Result<Value, CallerError> {
         let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
-        let cannot = |error: std::io::Error| format!("{what} cannot run: {}", quorate_playbook::os::plain_io(&error));
+        let cannot =
+            |error: std::io::Error| format!("{what} cannot run: {}", quorate_playbook::os::plain_io(&error));
         let mut bridge = if let Some(bridge) = process.take() {
             bridge
         } else {
@@ -110,8 +111,9 @@ fn texts(names: &[String]) -> Value {
 fn vars_source(entry: &Value) -> VarsSource {
     let Some(path) = entry.get("path") else { return VarsSource::Files };
     let decrypts = entry.get("name").is_some_and(|name| str_of(name).ends_with("sops"));
-    let vars =
-        entry.get("vars").map(|vars| if decrypts { quorate_playbook::secrets::values(vars) } else { vars.clone() });
+    let vars = entry
+        .get("vars")
+        .map(|vars| if decrypts { quorate_playbook::secrets::values(vars) } else { vars.clone() });
     VarsSource::Plugin { path: str_of(path).into(), vars: vars.as_ref().and_then(Value::as_dict).cloned() }
 }
 

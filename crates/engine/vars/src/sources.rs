@@ -6,9 +6,9 @@
 //! **Invariant:** no task runs on or for a host whose variables cannot be read.
 
 use super::{PlayVars, SharedVars, TaskScope, render};
+use quorate_inventory::{HostId, Inventory, InventoryError, Limit};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::Play;
-use quorate_inventory::{HostId, Inventory, InventoryError, Limit};
 use quorate_value::{Dict, FileId, Key, Span, Value, str_of};
 use quorate_yaml::nearest;
 use std::path::{Path, PathBuf};
@@ -165,7 +165,10 @@ impl SharedVars {
                     return Err(Diag::error("E0202", format!("vars file {missing} was not found"))
                         .at(span)
                         .label("listed in `vars_files`")
-                        .did_you_mean(&missing, quorate_playbook::playbook::similar_files(&vars.dir, &missing)));
+                        .did_you_mean(
+                            &missing,
+                            quorate_playbook::playbook::similar_files(&vars.dir, &missing),
+                        ));
                 }
             }
             vars.host_files

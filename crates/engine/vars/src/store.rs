@@ -2,11 +2,11 @@
 //!
 //! **Invariant:** text from a host or a command is untrusted: it is never rendered as a template.
 
+use quorate_inventory::{Inventory, InventoryError, SourceFailure};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::Loader;
-use quorate_report::{Event, display};
 use quorate_playbook::settings::Settings;
-use quorate_inventory::{Inventory, InventoryError, SourceFailure};
+use quorate_report::{Event, display};
 use quorate_template::Engine;
 use quorate_value::{Dict, Str, Value};
 use std::collections::{HashMap, VecDeque};

@@ -17,7 +17,7 @@
 //!   loses nothing.
 //! * A command is advised only if the planner accepts it on the same facts.
 //!
-//! Not here: collecting facts and carrying out steps (`src/etcd`, `roles/etcd/tasks/steps`), and the guard, which
+//! Not here: collecting facts and carrying out steps (`quorate_looking`, `quorate_operations`), and the guard, which
 //! checks each step again right before it runs (`quorate_etcd::guard`).
 
 mod advice;

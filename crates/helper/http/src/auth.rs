@@ -1,8 +1,8 @@
 //! Authentication with Basic and Digest, and credentials from netrc files.
 
-use quorate_module::files::Algorithm;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_module::files::Algorithm;
 
 /// The `Authorization` header for Basic.
 pub(super) fn basic(user: &str, password: &str) -> String {

@@ -7,7 +7,7 @@
 //! **Invariant:** names are resolved by `resolve`, never by the C library; a redirect to another host never passes on
 //! the credentials; a cancelled job stops within moments.
 //!
-//! Not here: what modules do with the response (`modules::uri`, `modules::get_url`).
+//! Not here: what modules do with the response (`quorate_ansible::network`).
 
 mod auth;
 mod body;

@@ -5,9 +5,9 @@
 //!
 //! **Invariant:** the status file is always complete JSON, and only its owner can read it.
 
+use crate::files::{self, WantedAttributes};
 use crate::{ContentError, ContentProvider, Failure, NoContent};
 use quorate_protocol::{self as protocol, AsyncSpec, Content, Job, Request};
-use crate::files::{self, WantedAttributes};
 use quorate_system::process::{self, Cancel, errno};
 use quorate_value::{Dict, JsonStyle, Value, dict};
 use std::io::Write as _;

@@ -17,9 +17,9 @@ pub use mode::{parse_mode, umask};
 pub use replace::{Replacement, backup, create_numbered, remove_tree, rename_or_copy, replace_link, write};
 pub use times::set_times;
 
-use quorate_system::process::errno;
 use crate::Failure;
 use quorate_protocol::{Hash, hex};
+use quorate_system::process::errno;
 use quorate_value::{Dict, Value};
 use std::fs::Metadata;
 use std::io::{self, Read};

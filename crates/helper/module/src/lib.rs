@@ -10,15 +10,15 @@
 
 pub mod args;
 pub mod catalogue;
+mod content;
 pub mod detached;
 pub mod files;
-pub mod regex;
-pub mod renamed;
-pub mod spec;
-mod content;
 mod kind;
 pub mod newer;
 pub(crate) mod outcome;
+pub mod regex;
+pub mod renamed;
+pub mod spec;
 
 pub use content::Spool;
 pub use content::{ContentError, ContentProvider, FileContent, NoContent, SeekRead};
@@ -26,8 +26,8 @@ pub use kind::{FAILURE_KIND, FailureKind};
 pub use outcome::{Diff, Failure, Outcome, add_lines};
 
 use crate::args::{Args, CheckedOn};
-use quorate_protocol::{Hash, Job};
 use crate::spec::{CheckSupport, Spec};
+use quorate_protocol::{Hash, Job};
 use quorate_system::folder;
 use quorate_system::process::{Cancel, Command, CommandFailure, Output};
 use quorate_value::{Dict, Str, Value, dict};

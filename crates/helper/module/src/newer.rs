@@ -33,11 +33,6 @@ pub fn report(outcome: Outcome, args: &Args, differs: impl FnOnce() -> bool) -> 
 }
 
 /// The same for the release that one of the parameters selects.
-pub fn report_for(
-    name: &str,
-    outcome: Outcome,
-    args: &Args,
-    differs: impl FnOnce() -> bool,
-) -> Outcome {
+pub fn report_for(name: &str, outcome: Outcome, args: &Args, differs: impl FnOnce() -> bool) -> Outcome {
     if args.has(name) && !args.bool(name) && differs() { outcome.with(DIFFERS, name) } else { outcome }
 }

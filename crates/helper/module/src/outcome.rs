@@ -1,8 +1,8 @@
 //! What a module returns: an [`Outcome`] or a [`Failure`].
 
-use quorate_system::shlex::SplitError;
 use super::FailureKind;
 use quorate_system::process::Output;
+use quorate_system::shlex::SplitError;
 use quorate_value::{Dict, Key, Value, dict};
 
 /// Internal key of results that get no attributes of the file in `path` or `dest`.
@@ -272,4 +272,3 @@ impl From<SplitError> for Failure {
         Failure::new(error.to_string())
     }
 }
-

@@ -280,7 +280,8 @@ mod tests {
 
     #[test]
     fn only_versions_1_to_3_are_accepted() {
-        let made = Certificate::load(include_bytes!("../../../../agent/tests/modules/crypto/made/p256.leaf.crt"));
+        let made =
+            Certificate::load(include_bytes!("../../../../agent/tests/modules/crypto/made/p256.leaf.crt"));
         let Signed { body, algorithm, signature, .. } = made.unwrap().signed;
         let inside = der::one(&body, der::SEQUENCE).unwrap().body;
         let third = der::tlv(der::explicit(0), &der::small(2));

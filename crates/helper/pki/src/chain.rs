@@ -69,8 +69,11 @@ mod tests {
     fn chain_must_end_at_a_trusted_ca() {
         macro_rules! made {
             ($name:literal) => {
-                Certificate::load(include_bytes!(concat!("../../../../agent/tests/modules/crypto/made/", $name)))
-                    .unwrap()
+                Certificate::load(include_bytes!(concat!(
+                    "../../../../agent/tests/modules/crypto/made/",
+                    $name
+                )))
+                .unwrap()
             };
         }
         let (ca, leaf, other) = (made!("p256.ca.crt"), made!("p256.leaf.crt"), made!("rsa2048.ca.crt"));

@@ -195,7 +195,9 @@ mod tests {
 
     #[test]
     fn server_presents_its_certificate_and_proves_its_key() {
-        let made = |name: &str| format!("{}/../../../agent/tests/modules/crypto/made/{name}", env!("CARGO_MANIFEST_DIR"));
+        let made = |name: &str| {
+            format!("{}/../../../agent/tests/modules/crypto/made/{name}", env!("CARGO_MANIFEST_DIR"))
+        };
         let cases = [
             ("p256", "p256", true),
             ("rsa2048", "rsa2048", true),

@@ -5,7 +5,7 @@
 //! **Invariant:** reading a file never panics. If something in it is not supported, the [`PkiError`] says what.
 //! **Invariant:** private parts of keys are wiped from memory when dropped, and are never printed.
 //!
-//! Not here: files and their attributes (`system::files`), and the decision what to change (`modules`).
+//! Not here: files and their attributes (`quorate_module`), and the decision what to change (`quorate_ansible`).
 
 use quorate_module::Failure;
 
@@ -90,4 +90,3 @@ impl From<keyfile::LoadError> for Failure {
         Failure::new(error.to_string())
     }
 }
-

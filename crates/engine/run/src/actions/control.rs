@@ -1,14 +1,14 @@
 //! Actions that run only on the controller: variables, messages, conditions, changes of the inventory.
 
 use super::{ActionCall, ActionResult};
-use quorate_playbook::playbook::{Loader, is_identifier, number};
 use crate::FailureCause;
 use crate::task::{PlayEffect, RenderedInclude, TaskFailure};
-use quorate_playbook::settings::release::Change;
-use quorate_vars::render;
 use quorate_module::FailureKind;
+use quorate_playbook::playbook::{Loader, is_identifier, number};
+use quorate_playbook::settings::release::Change;
 use quorate_template::Dialect;
 use quorate_value::{BigInt, Dict, Key, Span, Str, Value, dict, str_of};
+use quorate_vars::render;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -330,7 +330,9 @@ pub(super) fn set_fact(call: &ActionCall<'_>) -> ActionResult {
 /// Warns about variables whose names are reserved for keywords or functions.
 fn warn_about_reserved_names(call: &ActionCall<'_>, vars: &Dict) {
     for (key, value) in vars {
-        let Some(name) = key.as_str().filter(|name| quorate_playbook::playbook::is_reserved(name)) else { continue };
+        let Some(name) = key.as_str().filter(|name| quorate_playbook::playbook::is_reserved(name)) else {
+            continue;
+        };
         let span = match value {
             Value::Str(text) if text.span().is_known() => text.span(),
             _ => call.step.task.span,

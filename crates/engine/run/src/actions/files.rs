@@ -4,17 +4,17 @@
 
 use super::incoming::IncomingFile;
 use super::{ActionCall, ActionResult, remote};
-use quorate_connect::{Blob, BlobSource, IN_MEMORY, OnDisk};
-use quorate_playbook::os::plain_io;
 use crate::FailureCause;
 use crate::task::TaskFailure;
-use quorate_playbook::settings::release::Change;
-use quorate_vars::render;
 use base64::Engine as _;
+use quorate_connect::{Blob, BlobSource, IN_MEMORY, OnDisk};
 use quorate_module::files::fragments::{join_files, unescape};
 use quorate_module::files::{Algorithm, content_hash};
+use quorate_playbook::os::plain_io;
+use quorate_playbook::settings::release::Change;
 use quorate_protocol::{Hash, hash_of, hex};
 use quorate_value::{Dict, Value, dict, str_of};
+use quorate_vars::render;
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -95,12 +95,7 @@ pub async fn blob(call: &ActionCall<'_>, path: &Path) -> Result<Blob, TaskFailur
 }
 
 /// Writes a file on the host, with the arguments of `copy`.
-pub async fn put(
-    call: &ActionCall<'_>,
-    mut args: Dict,
-    blob: Blob,
-    size: u64,
-) -> Result<Dict, TaskFailure> {
+pub async fn put(call: &ActionCall<'_>, mut args: Dict, blob: Blob, size: u64) -> Result<Dict, TaskFailure> {
     args.insert("_content", hex(&blob.hash));
     args.insert("_size", size);
     Ok(to_host(call, args, vec![blob]).await?.0)
@@ -226,15 +221,13 @@ fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, TaskFailu
     let decrypt = call.args.get("decrypt").and_then(Value::to_bool_loose).unwrap_or(true);
     if vaulted && decrypt {
         let bytes = std::fs::read(path).map_err(read)?;
-        let plain =
-            quorate_playbook::secrets::open(&String::from_utf8_lossy(&bytes), &call.run.shared.vault).map_err(|e| {
-                match e {
-                    quorate_vault::VaultError::NoSecrets => TaskFailure::action(format!(
-                        "A vault password or secret must be specified to decrypt {}",
-                        path.display()
-                    )),
-                    other => TaskFailure::action(format!("{other}: {}", path.display())),
-                }
+        let plain = quorate_playbook::secrets::open(&String::from_utf8_lossy(&bytes), &call.run.shared.vault)
+            .map_err(|e| match e {
+                quorate_vault::VaultError::NoSecrets => TaskFailure::action(format!(
+                    "A vault password or secret must be specified to decrypt {}",
+                    path.display()
+                )),
+                other => TaskFailure::action(format!("{other}: {}", path.display())),
             })?;
         let bytes: Arc<[u8]> = plain.to_vec().into();
         return Ok((hash_of(&bytes), bytes.len() as u64, Some(bytes), true));
@@ -242,7 +235,10 @@ fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, TaskFailu
     let size = std::fs::metadata(path).map_err(read)?.len();
     if size <= IN_MEMORY {
         let bytes: Arc<[u8]> = std::fs::read(path).map_err(read)?.into();
-        quorate_playbook::secrets::register_file(path, &String::from_utf8_lossy(&bytes[..bytes.len().min(4096)]));
+        quorate_playbook::secrets::register_file(
+            path,
+            &String::from_utf8_lossy(&bytes[..bytes.len().min(4096)]),
+        );
         return Ok((hash_of(&bytes), bytes.len() as u64, Some(bytes), vaulted));
     }
     let hash = content_hash(path).map_err(read)?;

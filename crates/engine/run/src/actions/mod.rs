@@ -16,13 +16,13 @@ use super::Run;
 use super::ahead::PipelinedTask;
 use super::supervisor::Permit;
 use super::task::{Emit, PlayEffect, TaskFailure};
+use futures::future::BoxFuture;
 use quorate_connect::{Become, Target};
 use quorate_journal::forecast::CallRequest;
 use quorate_playbook::program::Step;
 use quorate_report::Event;
-use quorate_vars::{OwnAction, PlayVars, TaskScope};
-use futures::future::BoxFuture;
 use quorate_value::{Dict, Value, str_of};
+use quorate_vars::{OwnAction, PlayVars, TaskScope};
 use std::sync::Arc;
 
 /// A call of an action, with everything rendered.

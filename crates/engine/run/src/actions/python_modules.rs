@@ -5,7 +5,7 @@
 //! `python_modules.py` runs in ansible-core's Python on the controller and lets ansible-core pack the module. The host
 //! needs Python, too. Everything else works without Python and ansible-core.
 //!
-//! Not here: filters, tests and lookups in Python (`vars/plugins.rs`), action plug-ins (`action_plugins`).
+//! Not here: filters, tests and lookups in Python (`quorate_vars::Plugins`), action plug-ins (`action_plugins`).
 
 use super::{ActionCall, TaskFailure};
 use quorate_value::{Value, dict, to_json};

@@ -1,19 +1,19 @@
 //! Runs modules on hosts; also actions that consist mainly of a module or a command: `raw`, `reboot`, `gather_facts`.
 
 use super::{ActionCall, ActionResult};
-use crate::compile::plugins::uses_ansible_libraries;
-use quorate_connect::{Blob, JobError, Link};
-use quorate_playbook::playbook::number;
 use crate::ahead::PipelinedTask;
+use crate::compile::plugins::uses_ansible_libraries;
 use crate::task::{TaskFailure, connection_failure};
-use quorate_playbook::settings::release::Change;
-use quorate_vars::{OwnAction, bridge, render};
+use quorate_connect::{Blob, JobError, Link};
 use quorate_module::newer;
+use quorate_playbook::playbook::number;
+use quorate_playbook::settings::release::Change;
 use quorate_protocol::result_store::StoreRequest;
 use quorate_protocol::{AsyncSpec, Job, hex};
 use quorate_system::clock;
 use quorate_value::quote::shell_always;
 use quorate_value::{Dict, Str, Value, dict, str_of};
+use quorate_vars::{OwnAction, bridge, render};
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -149,7 +149,8 @@ fn mask_secrets(result: &mut Dict, url: Option<&str>) {
     if url.is_none() && short.is_empty() {
         return;
     }
-    let without_login = |text: &Str| match url.map(|url| quorate_playbook::secrets::without_login(text, url)) {
+    let without_login = |text: &Str| match url.map(|url| quorate_playbook::secrets::without_login(text, url))
+    {
         Some(Cow::Owned(masked)) if text.is_secret() => Str::from(masked).secret(),
         Some(Cow::Owned(masked)) => Str::from(masked),
         _ => text.clone(),
@@ -439,7 +440,11 @@ fn stored_result_name(call: &ActionCall<'_>, pipelined: &PipelinedTask, job: &Jo
     let task = &call.step.task;
     // with retries, a result belongs to only one of the attempts
     let has_retries = !task.until.is_empty() || task.retries.is_some();
-    if call.check || call.no_log || has_retries || quorate_playbook::playbook::actions::runs_again(call.step.module()) {
+    if call.check
+        || call.no_log
+        || has_retries
+        || quorate_playbook::playbook::actions::runs_again(call.step.module())
+    {
         return None;
     }
     let mut digest = Sha256::new();
@@ -541,7 +546,11 @@ async fn foreign(
     path: &std::path::Path,
 ) -> Result<(Dict, Blob), TaskFailure> {
     let bytes = std::fs::read(path).map_err(|e| {
-        TaskFailure::action(format!("could not read {}: {}", path.display(), quorate_playbook::os::plain_io(&e)))
+        TaskFailure::action(format!(
+            "could not read {}: {}",
+            path.display(),
+            quorate_playbook::os::plain_io(&e)
+        ))
     })?;
     let packed = match std::str::from_utf8(&bytes) {
         Ok(text) if uses_ansible_libraries(text) => {

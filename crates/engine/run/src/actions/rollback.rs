@@ -9,8 +9,8 @@
 //! the folder `decided` with `mkdir`.
 
 use super::{ActionCall, ActionResult, remote};
-use quorate_connect::{Become, Target};
 use crate::task::TaskFailure;
+use quorate_connect::{Become, Target};
 use quorate_protocol::hex;
 use quorate_system::shlex;
 use quorate_value::{Dict, Value, dict, str_of};

@@ -1,13 +1,13 @@
 //! `synchronize`: determines the arguments of `rsync` for the connection to the host. The module runs `rsync`.
 
 use super::{ActionCall, ActionResult};
-use quorate_connect::{ConnectionKind, Target, check_names};
 use crate::target;
 use crate::task::{TaskFailure, connection_failure};
-use quorate_vars::render;
+use quorate_connect::{ConnectionKind, Target, check_names};
 use quorate_module::args::CheckedOn;
 use quorate_system::shlex;
 use quorate_value::{Dict, Str, Value, str_of};
+use quorate_vars::render;
 
 /// Adds the host's address to `src` or `dest`, and runs the module on the controller, or on the host to which the task
 /// is delegated.

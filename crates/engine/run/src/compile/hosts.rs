@@ -3,10 +3,10 @@
 use super::PlayCompiler;
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{Play, span_of};
-use quorate_report::Event;
 use quorate_playbook::settings::PatternMismatch;
-use quorate_vars::{TaskScope, render};
+use quorate_report::Event;
 use quorate_value::{Span, Value, str_of};
+use quorate_vars::{TaskScope, render};
 use std::sync::Arc;
 
 impl PlayCompiler {
@@ -44,11 +44,7 @@ impl PlayCompiler {
 }
 
 /// Sorts hosts by the play's `order`.
-pub fn in_order(
-    play: &Play,
-    scope: &TaskScope,
-    mut names: Vec<Arc<str>>,
-) -> Result<Vec<Arc<str>>, Diag> {
+pub fn in_order(play: &Play, scope: &TaskScope, mut names: Vec<Arc<str>>) -> Result<Vec<Arc<str>>, Diag> {
     let order = match &play.order {
         None => "inventory".to_owned(),
         Some(value) => str_of(

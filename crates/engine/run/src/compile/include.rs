@@ -4,10 +4,12 @@
 
 use super::PlayCompiler;
 use quorate_playbook::diag::Diag;
-use quorate_playbook::playbook::{InheritedKeyword, Keywords, LoadContext, NO_TASKS, RoleArguments, RoleFrom};
+use quorate_playbook::playbook::{
+    InheritedKeyword, Keywords, LoadContext, NO_TASKS, RoleArguments, RoleFrom,
+};
 use quorate_playbook::program::{Program, Step, StepContext, flatten};
-use quorate_vars::{PlayVars, TaskScope, render, roles_in_context};
 use quorate_value::{Dict, Str, Value, str_of};
+use quorate_vars::{PlayVars, TaskScope, render, roles_in_context};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -143,7 +145,8 @@ pub fn load(
     };
     let settings = &compiler.shared.settings;
     // the default value of this setting does not apply to includes
-    let is_set = settings.source("DEFAULT_PRIVATE_ROLE_VARS") != &quorate_playbook::settings::SettingSource::Default;
+    let is_set =
+        settings.source("DEFAULT_PRIVATE_ROLE_VARS") != &quorate_playbook::settings::SettingSource::Default;
     let public = flag("public").unwrap_or(is_set && !settings.flag("DEFAULT_PRIVATE_ROLE_VARS"));
     let wanted = include.name.to_owned();
     let keywords = Keywords::default();

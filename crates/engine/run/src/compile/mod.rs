@@ -15,10 +15,12 @@ use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{Play, Task, span_of};
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::steps::{BlockId, implicit_step};
-use quorate_playbook::program::{Barrier, PlayGraph, Program, Slot, SlotContent, Step, StepContext, TagFilter, barriers, flatten};
+use quorate_playbook::program::{
+    Barrier, PlayGraph, Program, Slot, SlotContent, Step, StepContext, TagFilter, barriers, flatten,
+};
 use quorate_report::Event;
-use quorate_vars::{PlayVars, SharedVars, TaskScope, render, roles_in_context};
 use quorate_value::{Dict, Str, Value, str_of};
+use quorate_vars::{PlayVars, SharedVars, TaskScope, render, roles_in_context};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -111,8 +113,9 @@ impl PlayCompiler {
         start_at: Option<&str>,
     ) -> Result<CompiledPlay, Diag> {
         let render_tags = self.tag_renderer(vars, &scope.host);
-        let lay_out =
-            |entries: &[quorate_playbook::playbook::TaskEntry]| flatten(entries, base, &self.tags, &render_tags);
+        let lay_out = |entries: &[quorate_playbook::playbook::TaskEntry]| {
+            flatten(entries, base, &self.tags, &render_tags)
+        };
         let mut program: Program = Vec::new();
         let flush = || Slot { node: SlotContent::Flush, only: None };
         for step in [self.facts_step(play, base, scope)?, self.validation_step(play, base, scope)?]
@@ -303,19 +306,15 @@ impl PlayCompiler {
 
     /// The graph of a play, with the reasons for its edges. A dynamic include is a single step, since its tasks are not
     /// known yet.
-    pub fn graph(
-        &self,
-        play: &Play,
-        vars: &Arc<PlayVars>,
-        hosts: &[Arc<str>],
-    ) -> Result<PlayGraph, Diag> {
+    pub fn graph(&self, play: &Play, vars: &Arc<PlayVars>, hosts: &[Arc<str>]) -> Result<PlayGraph, Diag> {
         let host = hosts.first().cloned().unwrap_or_else(|| Arc::from("localhost"));
         let scope = TaskScope::new(&self.shared, vars, &host, None);
         let base = StepContext::of_play(play.keywords.clone());
         let CompiledPlay { program, handlers, .. } = self.compile(play, vars, &base, &scope, None)?;
         let rules = BarrierRules {
             play: base.keywords.clone(),
-            all: (quorate_playbook::environment("QUORATE_GATES").as_deref() == Some("all")).then_some(Barrier::Asked),
+            all: (quorate_playbook::environment("QUORATE_GATES").as_deref() == Some("all"))
+                .then_some(Barrier::Asked),
             none: self.strategy(play, &scope)?.1,
             counts_failures: play.max_fail_percentage.is_some(),
             shown_reads: Some(Self::tainted(&scope)),
@@ -342,12 +341,7 @@ impl PlayCompiler {
     }
 
     /// The tasks that a dynamic include would add for a host, if they are known before the run.
-    pub fn included(
-        &self,
-        vars: &Arc<PlayVars>,
-        host: &Arc<str>,
-        step: &Arc<Step>,
-    ) -> Option<Program> {
+    pub fn included(&self, vars: &Arc<PlayVars>, host: &Arc<str>, step: &Arc<Step>) -> Option<Program> {
         include::tasks_before_run(self, vars, host, step)
     }
 }

@@ -10,9 +10,12 @@
 
 use super::PlayCompiler;
 use quorate_playbook::diag::Diag;
-use quorate_playbook::playbook::{InheritedKeyword, Keywords, LoadContext, Loader, Play, RoleArguments, RoleFrom, Task, TaskEntry, short_name};
-use quorate_vars::{OwnAction, PlayVars, Plugins, TaskScope, render};
+use quorate_playbook::playbook::{
+    InheritedKeyword, Keywords, LoadContext, Loader, Play, RoleArguments, RoleFrom, Task, TaskEntry,
+    short_name,
+};
 use quorate_value::{Span, source_of, str_of};
+use quorate_vars::{OwnAction, PlayVars, Plugins, TaskScope, render};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -327,7 +330,8 @@ fn error(why: String, help: &str, span: Span) -> Diag {
 
 /// Whether Quorate has the module or action with this full name.
 pub(crate) fn is_built_in(name: &str) -> bool {
-    quorate_playbook::playbook::actions::is_action(short_name(name)) || quorate_module::catalogue::find(name).is_some()
+    quorate_playbook::playbook::actions::is_action(short_name(name))
+        || quorate_module::catalogue::find(name).is_some()
 }
 
 /// Whether a module uses Ansible's libraries.

@@ -23,14 +23,14 @@ pub(super) use meta::MetaAction;
 
 use super::ahead;
 use super::machines::Machines;
+use host::{FailureOutcome, HostState, step_at};
+use positions::Positions;
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::InheritedKeyword;
 use quorate_playbook::playbook::actions::runs_once;
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::{PlayGraph, Program, Slot, SlotContent, Step, StepId, barriers};
 use quorate_report::{Counts, Status};
-use host::{FailureOutcome, HostState, step_at};
-use positions::Positions;
 use quorate_value::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;

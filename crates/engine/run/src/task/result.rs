@@ -126,7 +126,11 @@ pub(super) fn masked(result: &Dict) -> Dict {
         return result.clone();
     }
     let hide = |text: &Str| {
-        if text.is_secret() { Str::new(&quorate_playbook::secrets::without_marked(text)) } else { text.clone() }
+        if text.is_secret() {
+            Str::new(&quorate_playbook::secrets::without_marked(text))
+        } else {
+            text.clone()
+        }
     };
     result.iter().map(|(k, v)| (k.clone(), v.map_text(&hide))).collect()
 }
@@ -157,7 +161,9 @@ pub(super) fn hide_if_secret(result: &mut Dict, no_log: bool) {
     if no_log {
         quorate_playbook::secrets::of_host(|| quorate_playbook::secrets::register_result(result));
         job.into_iter().for_each(quorate_playbook::secrets::hide_job);
-    } else if job.is_some_and(|job| quorate_playbook::secrets::masks_plain() && quorate_playbook::secrets::is_hidden_job(job)) {
+    } else if job.is_some_and(|job| {
+        quorate_playbook::secrets::masks_plain() && quorate_playbook::secrets::is_hidden_job(job)
+    }) {
         quorate_playbook::secrets::of_host(|| quorate_playbook::secrets::register_result(result));
         result.insert("_ansible_no_log", true);
     }
@@ -206,7 +212,9 @@ fn add_common_entries(result: &mut Dict, of_module: bool) {
 /// The message of a result, for an error. In a text that contains a secret, the secret is replaced with stars.
 pub(super) fn message(result: &Dict) -> String {
     match result.get("msg") {
-        Some(Value::Str(text)) if text.is_secret() => quorate_playbook::secrets::without_parts(text).into_owned(),
+        Some(Value::Str(text)) if text.is_secret() => {
+            quorate_playbook::secrets::without_parts(text).into_owned()
+        }
         message => message.map(str_of).unwrap_or_default(),
     }
 }
@@ -218,12 +226,13 @@ pub(super) fn failure_text(module: &str, result: &Dict) -> String {
         return message;
     }
     let cause = result.get("_cause").map(str_of).unwrap_or_default();
-    let kind =
-        if quorate_playbook::playbook::actions::is_action(module) && !quorate_playbook::playbook::actions::runs_module(module) {
-            "Action"
-        } else {
-            "Module"
-        };
+    let kind = if quorate_playbook::playbook::actions::is_action(module)
+        && !quorate_playbook::playbook::actions::runs_module(module)
+    {
+        "Action"
+    } else {
+        "Module"
+    };
     let mut text = format!("Task failed: {kind} failed");
     if message.is_empty() {
         text.push('.');

@@ -29,8 +29,8 @@ pub(super) fn ini(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
 
 /// The values for a term such as `port section=main`.
 fn values(scope: &TaskScope, call: &LookupCall, term: &str) -> Result<Vec<Value>> {
-    let words =
-        quorate_playbook::playbook::kv::parse_kv(&Str::from(term), false).map_err(|e| failed(call, e.to_string()))?;
+    let words = quorate_playbook::playbook::kv::parse_kv(&Str::from(term), false)
+        .map_err(|e| failed(call, e.to_string()))?;
     check_options(call, &words, OPTIONS)?;
     let key = words.get("_raw_params").map(str_of).unwrap_or_default();
     if key.is_empty() && !words.is_empty() {

@@ -16,8 +16,9 @@ pub(super) fn url(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
     for term in &call.terms {
         let url = str_of(term);
         let response = fetch(&request(scope, call, caller, &url)?);
-        let failed =
-            |call, message: String| failed(call, quorate_playbook::secrets::without_login(&message, &url).into_owned());
+        let failed = |call, message: String| {
+            failed(call, quorate_playbook::secrets::without_login(&message, &url).into_owned())
+        };
         let wrong = |why: String| failed(call, format!("Failed lookup url for {url}: {why}"));
         let mut response = response.map_err(|trouble| match trouble {
             HttpError::Url(_) => failed(call, trouble.to_string()),
@@ -83,7 +84,8 @@ fn request(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, url: &str)
         request.headers.push(("Cache-Control".into(), "no-cache".into()));
     }
     if is("use_netrc", true)? {
-        let file = quorate_playbook::environment("NETRC").map_or_else(|| quorate_playbook::home().join(".netrc"), Into::into);
+        let file = quorate_playbook::environment("NETRC")
+            .map_or_else(|| quorate_playbook::home().join(".netrc"), Into::into);
         request.netrc = file.is_file().then(|| file.display().to_string());
     }
     if is("use_proxy", true)? {

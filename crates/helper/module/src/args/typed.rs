@@ -1,7 +1,7 @@
 //! Typed access to checked arguments.
 
-use crate::spec::{FILE_PARAMS, Spec};
 use crate::files::WantedAttributes;
+use crate::spec::{FILE_PARAMS, Spec};
 use quorate_value::{Dict, Value, str_of};
 
 /// Arguments that passed [`super::check`]. They contain every parameter of the module's table; the value is null if the

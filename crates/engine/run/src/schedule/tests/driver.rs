@@ -4,19 +4,19 @@
 //! before its turn, if the job before it succeeds: as `run::ahead` and the helper do it.
 
 use super::case::{Block, Case, Dice, Item, Kind, Seen, Spec, State};
+use crate::ahead;
+use crate::machines::Machines;
+use crate::notify::{self, HandlerIndex};
+use crate::outbox::Outbox;
+use crate::schedule::{Action, Included, Input, Rules, Schedule, StepFacts, StepResult};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{InheritedKeyword, Task};
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::steps::{StepContext, implicit_step};
 use quorate_playbook::program::{BlockId, Program, Slot, SlotContent, Step, StepId};
 use quorate_report::{Event, Status};
-use crate::ahead;
-use crate::machines::Machines;
-use crate::notify::{self, HandlerIndex};
-use crate::outbox::Outbox;
-use crate::schedule::{Action, Included, Input, Rules, Schedule, StepFacts, StepResult};
-use quorate_vars::{BatchProgress, HostVars, PlayVars, Position, TaskView};
 use quorate_value::{Dict, Span, Value};
+use quorate_vars::{BatchProgress, HostVars, PlayVars, Position, TaskView};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
