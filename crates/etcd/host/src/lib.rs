@@ -12,6 +12,7 @@ pub mod clients;
 pub mod installation;
 pub mod log;
 pub mod member;
+pub mod params;
 pub mod question;
 pub mod runtime;
 mod site;

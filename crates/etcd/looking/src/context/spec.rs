@@ -2,7 +2,7 @@
 //!
 //! Every module that connects to a cluster finds it in the same three ways: `members`, `endpoints`, or the inventory.
 
-use quorate_member::modules::etcd_service::PROCESS;
+use quorate_host::params::PROCESS;
 use quorate_module::spec::{CheckSupport, ConstValue, Param, ParamRules, ParamType, RequiredIf, Spec};
 
 /// The parameters of a module, followed by those that select the cluster.
