@@ -9,6 +9,7 @@
 //! Not here: the modules (`modules`), the format of messages (`protocol`).
 
 mod jobs;
+mod session;
 mod spool;
 mod tidy;
 mod tunnel;

@@ -1,7 +1,9 @@
 //! The jobs of one connection: starts them in order, cancels them, and sends their results.
 //!
-//! **Invariant:** a job with [`Job::after`] begins only when that job has succeeded, and is skipped if it has failed.
+//! **Invariant:** a job with [`Job::after`] begins only when that job has succeeded, and is skipped if it has failed. It is
+//! also skipped if that job has changed what a session is like: the controller then sends it to a new helper.
 
+use super::session::SessionSetup;
 use super::{Replies, Spools};
 use quorate_module::{ContentProvider, Failure};
 use quorate_protocol::{CHUNK, Job, Reply};
@@ -28,6 +30,8 @@ struct Shared {
     state: Mutex<State>,
     /// Notified when a job of `must_end` has ended, and when `can_be_taken_over` is set.
     ended: Condvar,
+    /// As it was after the last job.
+    session: Mutex<SessionSetup>,
 }
 
 #[derive(Default)]
@@ -47,7 +51,16 @@ struct State {
 
 impl Jobs {
     pub(crate) fn new(replies: Replies, spools: Arc<Spools>) -> Self {
-        Jobs { shared: Arc::new(Shared { replies, spools, state: Mutex::default(), ended: Condvar::new() }) }
+        let session = Mutex::new(SessionSetup::read());
+        Jobs {
+            shared: Arc::new(Shared {
+                replies,
+                spools,
+                session,
+                state: Mutex::default(),
+                ended: Condvar::new(),
+            }),
+        }
     }
 
     pub(crate) fn run(&self, id: u64, job: Job) {
@@ -223,8 +236,20 @@ impl Shared {
     fn finish(self: &Arc<Self>, id: u64, result: Dict) {
         let bad = |key: &str| result.get(key).is_some_and(Value::is_truthy);
         let success = !bad("failed") && !bad("_skipped_after");
+
+        // Before the result, so that the controller knows it when it chooses the helper for the next task.
+        let is_outdated = self.has_session_changed();
+        if is_outdated {
+            self.replies.send(&Reply::SessionOutdated);
+        }
         self.replies.send(&Reply::Done { id, result });
-        self.record_end(id, success);
+        self.record_end(id, success && !is_outdated);
+    }
+
+    fn has_session_changed(&self) -> bool {
+        let mut known = self.session.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = std::mem::replace(&mut *known, SessionSetup::read());
+        before != *known
     }
 
     /// Records whether a job has succeeded, then starts or skips the jobs that waited for it.

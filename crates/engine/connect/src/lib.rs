@@ -539,6 +539,7 @@ impl Pool {
             unprivileged.entry(target.address.clone()).or_default().insert(key.clone());
         }
         self.used.lock().expect("no panic while connecting").insert(key.clone(), Instant::now());
+        self.retire_if_outdated(&key);
         let slot = Self::slot(&self.links, key.clone());
         let link = match slot.get_or_init(|| Box::pin(self.start(target, escalation))).await.clone() {
             Ok(link) => link,
@@ -609,6 +610,21 @@ impl Pool {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         self.running(host)
+    }
+
+    /// Gives up the helper of a become user whose session lacks what a task has set up. In a fleet, the helper stays, since
+    /// a second one would take its jobs over.
+    fn retire_if_outdated(&self, key: &(Target, Option<Become>)) {
+        if key.1.is_none() || self.fleet().is_some() {
+            return;
+        }
+        let mut links = self.links.lock().expect("no panic while connecting");
+        if let Some(Ok(link)) = links.get(key).and_then(|slot| slot.get())
+            && link.is_outdated()
+        {
+            tokio::spawn(link.clone().retire());
+            links.remove(key);
+        }
     }
 
     fn forget(&self, key: &(Target, Option<Become>)) {

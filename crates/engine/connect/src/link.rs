@@ -174,6 +174,7 @@ struct Remote {
     pending: Mutex<HashMap<u64, Pending>>,
     next_id: AtomicU64,
     dead: AtomicBool,
+    is_outdated: AtomicBool,
     /// Whether the helper's output has ended.
     exited: tokio::sync::watch::Sender<bool>,
     stderr_text: Mutex<String>,
@@ -217,6 +218,7 @@ impl Link {
             pending: Mutex::default(),
             next_id: AtomicU64::new(1),
             dead: AtomicBool::new(false),
+            is_outdated: AtomicBool::new(false),
             exited: tokio::sync::watch::Sender::new(false),
             stderr_text: Mutex::default(),
         });
@@ -426,6 +428,19 @@ impl Link {
         }
     }
 
+    /// Whether the helper has reported that a new session would differ from its own.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.remote.as_ref().is_some_and(|remote| remote.is_outdated.load(Ordering::Acquire))
+    }
+
+    /// Ends the helper once nothing uses it.
+    pub(super) async fn retire(self: Arc<Self>) {
+        while Arc::strong_count(&self) > 1 || self.is_busy() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        self.shut_down().await;
+    }
+
     /// Whether the helper has a job, reads a file, or holds a tunnel.
     pub(super) fn is_busy(&self) -> bool {
         let remote = self.remote.as_ref();
@@ -613,6 +628,7 @@ async fn receive(
                     opened.send(Err(HostError(error.unwrap_or_else(|| "closed".into())))).ok();
                 }
             }
+            Reply::SessionOutdated => remote.is_outdated.store(true, Ordering::Release),
             Reply::Hello { .. } | Reply::Part { .. } => {}
         }
     }

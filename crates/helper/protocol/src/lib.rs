@@ -311,6 +311,8 @@ pub enum Reply {
         /// Whether this is the last piece.
         last: bool,
     },
+    /// A new session of sudo or su would have other limits, groups or variables than that of the helper.
+    SessionOutdated,
 }
 
 /// Why a frame could not be read or written.
