@@ -3,8 +3,13 @@
 mod inputs;
 mod inventory;
 mod loader_env;
+mod output;
 mod resolved;
 
+pub use output::start_live_view;
+pub(crate) use output::{
+    is_under_runner, minimal_run, run_with_output, run_with_view, silent_run, stdout_callback,
+};
 pub(super) use resolved::roles_before_installation;
 
 use super::error::CommandError;
@@ -13,7 +18,7 @@ use quorate_inventory::Limit;
 use quorate_operations::EtcdRun;
 use quorate_playbook::diag::Diag;
 use quorate_playbook::settings::Settings;
-use quorate_report::{DefaultCallback, Event, EventSink as _, OutputOptions, display, file};
+use quorate_report::{Event, EventSink as _, OutputOptions, display, file};
 use quorate_run::Run;
 use quorate_value::{Dict, Key};
 use quorate_vars::{OwnPlugins, SharedVars};
@@ -250,168 +255,11 @@ pub(super) fn only_localhost(project: &Project, pattern: &str) -> bool {
     true
 }
 
-/// Creates a run, whose output is in the format of the stdout callback.
-pub(crate) fn run_with_output(project: &Project) -> EtcdRun {
-    let name = project.shared.settings.text("DEFAULT_STDOUT_CALLBACK");
-    if let Some(file) =
-        project.shared.plugins.own.file("callback", name).filter(|_| !is_under_runner(project))
-    {
-        let file = file.display();
-        display::warning(&format!(
-            "the callback `{name}` ({file}) is not loaded: Quorate runs no callbacks in Python"
-        ));
-    }
-    match stdout_callback(project).as_str() {
-        "minimal" => start_with_minimal_output(project, false, None),
-        "oneline" => start_with_minimal_output(project, true, None),
-        "json" => run_with_readers(
-            project,
-            Box::new(quorate_report::callbacks::JsonCallback::default()),
-            Vec::new(),
-        ),
-        other => {
-            if !matches!(other, "default" | "yaml" | "live" | "dense") {
-                display::warning(&format!(
-                    "unknown stdout callback `{other}`, using `default` (available: default, dense, json, minimal, oneline, yaml)"
-                ));
-            }
-            print_config_file(project);
-            run_with_readers(
-                project,
-                Box::new(DefaultCallback::new(project.look, project.output)),
-                Vec::new(),
-            )
-        }
-    }
-}
-
-/// Switches to the live view if standard output is a terminal, and no other output is set.
-pub fn start_live_view(project: &Project, run: &Run, shape: &CommonArgs, ansible: bool) {
-    use std::io::IsTerminal as _;
-    let settings = &project.shared.settings;
-    // `dense` is Ansible's callback that redraws one line for each task
-    let asked = matches!(stdout_callback(project).as_str(), "live" | "dense");
-    let chosen =
-        settings.source("DEFAULT_STDOUT_CALLBACK") != &quorate_playbook::settings::SettingSource::Default;
-    let dumb = quorate_playbook::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
-    let plain = shape.plain
-        || dumb
-        || is_under_runner(project)
-        || project.output.verbosity > 0
-        || !std::io::stdout().is_terminal();
-    if plain || (!asked && (ansible || chosen)) {
-        return;
-    }
-    let running = Arc::new(quorate_report::RunningSteps::default());
-    run.running.set(running.clone()).ok();
-    let id = run.journal.get().map(|journal| journal.id.clone());
-    let diffs = project.shared.options.diff;
-    let mut live = quorate_report::LiveView::new(project.look, project.output, diffs, id, running);
-    *run.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner) =
-        Box::new(move |event: Event| live.event(&event.sanitize()));
-}
-
-/// Whether ansible-runner has started this command, and expects its events.
-fn is_under_runner(project: &Project) -> bool {
-    project.shared.settings.text("DEFAULT_STDOUT_CALLBACK") == quorate_report::runner::CALLBACK
-}
-
-/// The name of the stdout callback, without its collection. ansible-runner moves the user's choice to another variable.
-pub(super) fn stdout_callback(project: &Project) -> String {
-    let name = if is_under_runner(project) {
-        let usual =
-            if quorate_playbook::environment("AD_HOC_COMMAND_ID").is_some() { "minimal" } else { "default" };
-        quorate_playbook::environment("ORIGINAL_STDOUT_CALLBACK").unwrap_or_else(|| usual.to_owned())
-    } else {
-        project.shared.settings.text("DEFAULT_STDOUT_CALLBACK").to_owned()
-    };
-    name.rsplit('.').next().unwrap_or(&name).to_owned()
-}
-
 /// Masks the values of host variables that are named like passwords, for commands that show variables and run nothing.
 pub fn mask_variables(project: &Project) {
     let inventory = project.shared.inventory();
     for vars in inventory.hosts().filter_map(|host| inventory.host_vars(host).ok()) {
         quorate_playbook::secrets::register_named(&vars);
-    }
-}
-
-/// As [`start`], without any output of the run.
-pub(crate) fn silent_run(project: &Project) -> EtcdRun {
-    new_run(project, Box::new(|_| ()))
-}
-
-/// As [`start`], for ad-hoc commands, which print a block (or a line) for each host.
-pub(crate) fn minimal_run(project: &Project, one_line: bool, tree: Option<&str>) -> EtcdRun {
-    let settings = &project.shared.settings;
-    let is_chosen = settings.text("DEFAULT_STDOUT_CALLBACK") != "default";
-    if !one_line && tree.is_none() && is_chosen && settings.flag("DEFAULT_LOAD_CALLBACK_PLUGINS") {
-        return run_with_output(project);
-    }
-    start_with_minimal_output(project, one_line, tree)
-}
-
-/// Creates a run with the output of the `minimal` or `oneline` callback. With `tree`, the result of each host is also
-/// written to a file in that directory.
-fn start_with_minimal_output(project: &Project, one_line: bool, tree: Option<&str>) -> EtcdRun {
-    print_config_file(project);
-    let helps = !project.shared.options.ansible_mode;
-    let files = tree.map(|dir| quorate_report::callbacks::tree(dir.into()));
-    let shown = quorate_report::MinimalCallback::new(project.look, project.output, one_line, helps);
-    run_with_readers(project, Box::new(shown), files.into_iter().collect())
-}
-
-/// Creates a run whose events go to `reader`, to the readers in `beside`, and to the callbacks in `callbacks_enabled`.
-pub(super) fn run_with_readers(
-    project: &Project,
-    mut reader: Box<dyn quorate_report::EventSink>,
-    mut beside: Vec<Box<dyn quorate_report::EventSink>>,
-) -> EtcdRun {
-    if is_under_runner(project) {
-        reader = Box::new(quorate_report::runner::RunnerEvents::new(reader));
-    }
-    for name in project.shared.settings.text("CALLBACKS_ENABLED").split(',').map(str::trim) {
-        if name.is_empty() {
-            continue;
-        }
-        let is_own = project.shared.plugins.own.file("callback", name).is_some();
-        match quorate_report::callbacks::additional(name, project.look.columns).filter(|_| !is_own) {
-            Some(reader) => beside.push(reader),
-            // `callbacks_enabled` may contain stdout callbacks, which have no effect there
-            None if matches!(name.rsplit('.').next(), Some("default" | "minimal" | "oneline" | "json")) => {}
-            None => display::warning(&format!(
-                "Skipping callback plugin '{name}', unable to load: callbacks written in Python are not supported (available: {})",
-                quorate_report::callbacks::BESIDE.join(", ")
-            )),
-        }
-    }
-    new_run(
-        project,
-        Box::new(move |event: Event| {
-            let event = event.sanitize();
-            reader.event(&event);
-            for other in &mut beside {
-                other.event(&event);
-            }
-        }),
-    )
-}
-
-/// Prints the path of the configuration file, as Ansible does with `-v`. Only the first call prints it.
-fn print_config_file(project: &Project) {
-    static PRINTED: std::sync::Once = std::sync::Once::new();
-    let shared = &project.shared;
-    if shared.options.ansible_mode && shared.options.verbosity > 0 {
-        PRINTED.call_once(|| {
-            if shared.options.verbosity > 1 {
-                let called = std::env::args().next().unwrap_or_default();
-                display::out(&about(called.rsplit('/').next().unwrap_or(&called), &shared.settings));
-            }
-            match &shared.settings.config_file {
-                None => display::out("No config file found; using defaults"),
-                Some(file) => display::out(&format!("Using {} as config file", file.display())),
-            }
-        });
     }
 }
 

@@ -225,7 +225,12 @@ fn version(name: &str) -> String {
 
 /// `NAME [core 2.19.14]`: the first line that Ansible's programs print for `--version`, with the release that the project names.
 fn core_version(name: &str, release: Option<Release>) -> String {
-    format!("{name} [core {}]", release.unwrap_or(Release::USUAL).full())
+    // ansible-lint refuses to start unless the patch level is that of the library that it imports.
+    let followed = release.unwrap_or(Release::USUAL);
+    let has_own_patch = followed != Release::of(followed.minor);
+    let installed =
+        quorate_vars::bridge::installed_release().filter(|it| it.minor == followed.minor && !has_own_patch);
+    format!("{name} [core {}]", installed.unwrap_or(followed).full())
 }
 
 /// Runs the command line. If `args[0]` is the name of one of Ansible's programs, behaves as that program does.

@@ -27,6 +27,19 @@ use std::sync::Arc;
 
 /// Tags with a special meaning, which no playbook has to define.
 const SPECIAL_TAGS: [&str; 5] = ["all", "always", "never", "tagged", "untagged"];
+/// How the tags and variables begin that other tools add to each run, whether its playbook has them or not.
+const OF_TOOLS: [&str; 10] = [
+    "ara_",
+    "awx_",
+    "molecule-",
+    "molecule_",
+    "notest",
+    "packer_",
+    "quorate_result",
+    "semaphore_",
+    "tower_",
+    "vagrant_",
+];
 /// Variables that configure the connection to a host. No playbook has to read them.
 const CONNECTION_VARIABLES: [&str; 24] = [
     "ansible_become",
@@ -91,6 +104,10 @@ pub(super) fn check(project: &Project, books: &[Playbook], selection: &RunSelect
     known.extra(&mut found);
     known.inventory(&mut found);
     found
+}
+
+fn is_of_a_tool(name: &str) -> bool {
+    OF_TOOLS.iter().any(|start| name.starts_with(start))
 }
 
 /// Text, and the set of its words.
@@ -478,7 +495,7 @@ impl<'a> KnownNames<'a> {
 
     fn tags(&self, selection: &[String], found: &mut Vec<Diag>) {
         for tag in selection {
-            if SPECIAL_TAGS.contains(&tag.as_str()) || self.tags.contains(tag) {
+            if SPECIAL_TAGS.contains(&tag.as_str()) || self.tags.contains(tag) || is_of_a_tool(tag) {
                 continue;
             }
             // the tag may come from a template, or from a file that is only loaded during the run
@@ -608,7 +625,7 @@ impl<'a> KnownNames<'a> {
         for name in self.project.shared.extra.keys().filter_map(|key| key.as_str()) {
             let reaches = name.starts_with("ansible_");
             let near = if reaches { misspelled_connection_variable(name) } else { None };
-            if (reaches && near.is_none()) || self.reads(name) {
+            if (reaches && near.is_none()) || is_of_a_tool(name) || self.reads(name) {
                 continue;
             }
             if reaches {
@@ -641,7 +658,7 @@ impl<'a> KnownNames<'a> {
             // `reads` is checked last, because it may have to read every file
             let reaches = name.starts_with("ansible_");
             let near = if reaches { misspelled_connection_variable(name) } else { None };
-            if name.len() < 5 || (reaches && near.is_none()) || self.reads(name) {
+            if name.len() < 5 || is_of_a_tool(name) || (reaches && near.is_none()) || self.reads(name) {
                 continue;
             }
             if reaches {

@@ -10,6 +10,7 @@ use crate::cli::error::CommandError;
 use crate::cli::project;
 use quorate_inventory::Limit;
 use quorate_playbook::playbook::SearchPaths;
+use quorate_playbook::settings::release::Change;
 use quorate_playbook::settings::{SettingSource, Settings};
 use quorate_report::{OutputOptions, display};
 use quorate_vars::{CommandLine, RunOptions, shipped};
@@ -119,6 +120,10 @@ impl Resolved {
 /// Reads the settings, prints their warnings, and opens the log that they name.
 fn read_settings(cwd: &Path) -> Result<Settings, CommandError> {
     let settings = Settings::load(&quorate_playbook::environment, cwd)?;
+    quorate_yaml::read_unsafe_as_text(
+        settings.release.is_some_and(|release| release.has(Change::UnsafeText)),
+    );
+
     for warning in settings
         .warnings
         .iter()

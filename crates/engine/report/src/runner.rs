@@ -35,6 +35,10 @@ pub struct RunnerEvents {
     notified: Vec<(Arc<str>, String)>,
     /// The hosts whose last task has failed. They run no handlers, unless a `rescue` follows.
     failed: HashSet<Arc<str>>,
+    /// Whether only the tasks that change something or fail are reported.
+    is_terse: bool,
+    /// The start of the current task, until it has such a result.
+    withheld: Option<RunnerEvent>,
 }
 
 /// What ansible-runner and AWX set in the environment.
@@ -67,6 +71,10 @@ type RunnerEvent = (&'static str, Dict);
 impl EventSink for RunnerEvents {
     fn event(&mut self, event: &Event) {
         let mut events = self.translate(event);
+        if self.is_terse {
+            events = self.notable(event, events);
+        }
+
         // the printed lines belong to the last one
         let last = events.pop();
         for (name, data) in events {
@@ -94,6 +102,34 @@ impl RunnerEvents {
             including: HashSet::new(),
             notified: Vec::new(),
             failed: HashSet::new(),
+            is_terse: false,
+            withheld: None,
+        }
+    }
+
+    /// Sets whether only the tasks that change something or fail are reported. The statistics count all of them.
+    #[must_use]
+    pub fn terse(self, is_terse: bool) -> Self {
+        Self { is_terse, ..self }
+    }
+
+    /// Those translations of an event that a terse run reports.
+    fn notable(&mut self, event: &Event, mut events: Vec<RunnerEvent>) -> Vec<RunnerEvent> {
+        match event {
+            Event::TaskStarted { .. } => {
+                self.withheld = events.pop();
+                Vec::new()
+            }
+            Event::Result { outcome, .. } if !matches!(outcome.status, Status::Ok | Status::Skipped) => {
+                self.withheld.take().into_iter().chain(events).collect()
+            }
+            Event::Result { .. }
+            | Event::Item { .. }
+            | Event::Retry { .. }
+            | Event::HostStarted { .. }
+            | Event::Included { .. }
+            | Event::NoHostsMatched => Vec::new(),
+            _ => events,
         }
     }
 
@@ -263,7 +299,8 @@ fn with(mut data: Dict, more: Dict) -> Dict {
     data
 }
 
-fn about_task(step: &Step, title: &str, id: &str) -> Dict {
+/// The name, the role, the module and the place of a task.
+pub fn about_task(step: &Step, title: &str, id: &str) -> Dict {
     let role = step.context.role.as_ref().map(|role| role.role.name.as_str());
     let name = role.and_then(|role| title.strip_prefix(role)?.strip_prefix(" : ")).unwrap_or(title);
     let action = &step.task.action;
@@ -282,7 +319,7 @@ fn about_task(step: &Step, title: &str, id: &str) -> Dict {
 }
 
 /// A result without the keys that the name of its event replaces, and without internal ones.
-fn result_of(result: &Dict) -> Dict {
+pub fn result_of(result: &Dict) -> Dict {
     let mut shown = result.clone();
     shown.retain(|key, _| {
         !key.as_str()
@@ -295,7 +332,7 @@ fn result_of(result: &Dict) -> Dict {
 }
 
 /// Masks the secrets that printing would mask. Each key and value is masked by itself, so that the JSON stays valid.
-fn without_secrets(value: &Value) -> Value {
+pub fn without_secrets(value: &Value) -> Value {
     match value {
         Value::List(items) => items.iter().map(without_secrets).collect(),
         Value::Dict(entries) => Value::dict(
@@ -314,7 +351,7 @@ fn without_secrets(value: &Value) -> Value {
 }
 
 /// For each count, the hosts where it is not zero; and the data of `set_stats`, which AWX passes to the next job.
-fn statistics(recap: &Recap) -> Dict {
+pub fn statistics(recap: &Recap) -> Dict {
     let by_host = |count: fn(&Counts) -> u32| -> Dict {
         let counted = recap.hosts.iter().filter(|(_, counts)| count(counts) > 0);
         counted.map(|(host, counts)| (host.clone(), Value::from(count(counts)))).collect()

@@ -203,6 +203,8 @@ impl Runner {
         let matched = in_order(play, &scope, named.clone())?;
         self.run.shared.keep_sources(&named, is_first_play)?;
         let name = name_of(play, &scope);
+        *self.run.shared.written_play.lock().unwrap_or_else(std::sync::PoisonError::into_inner) =
+            quorate_value::dict! {"hosts" => play.hosts.clone(), "vars" => Value::Dict(vars.vars.clone())};
         if let Some(journal) = self.run.journal.get() {
             journal.play(self.number, &name);
         }

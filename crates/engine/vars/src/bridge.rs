@@ -1,6 +1,6 @@
 //! A process of the controller's ansible-core that runs plug-ins: one line of JSON in, one line out.
 //!
-//! Not here: what the lines mean (`plugins`, `source_plugins`).
+//! Not here: what the lines mean (`plugins`, `source_plugins`, `callbacks`, `cache`).
 
 use quorate_playbook::playbook::Collections;
 use quorate_playbook::settings::Settings;
@@ -41,6 +41,13 @@ impl Bridge {
         let mut bridge = Bridge { child, stdin, stdout };
         writeln!(bridge.stdin, "{}", to_json(&Value::dict(first)))?;
         Ok(bridge)
+    }
+
+    /// Sends an empty line, and waits until the script has ended by itself.
+    pub(super) fn finish(mut self) {
+        if writeln!(self.stdin).is_ok() {
+            self.child.wait().ok();
+        }
     }
 
     /// Sends a line, and returns the next line of the script.
@@ -221,7 +228,7 @@ pub fn python() -> Option<PathBuf> {
 
 /// The release of the controller's ansible-core. It is read from the files beside its programs, since a start of Python
 /// takes longer than many runs.
-pub(super) fn installed_release() -> Option<Release> {
+pub fn installed_release() -> Option<Release> {
     let script = installation()?.0.canonicalize().ok()?;
     let prefix = script.parent()?.parent()?;
     let libraries =

@@ -32,14 +32,24 @@ pub fn is_job() -> bool {
     !FOLDERS.is_empty()
 }
 
-/// Whether `ansible-runner worker` has started this process, in a folder that it does not keep.
+/// Whether `ansible-runner worker` has started this process, in a folder that it does not keep. If the job has an ssh key,
+/// a shell is between them.
 fn is_child_of_deleting_worker() -> bool {
-    let parent = std::os::unix::process::parent_id();
-    let command = std::fs::read_to_string(format!("/proc/{parent}/cmdline")).unwrap_or_default();
-    let words: Vec<&str> = command.split('\0').collect();
+    let of_process =
+        |pid: &str, name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).unwrap_or_default();
+    let parent = |pid: &str| {
+        Some(of_process(pid, "status").split_once("\nPPid:")?.1.split_whitespace().next()?.to_owned())
+    };
 
-    let names_folder = words.iter().any(|word| word.starts_with("--private-data-dir"));
-    words.contains(&"worker") && (words.contains(&"--delete") || !names_folder)
+    std::iter::successors(parent("self"), |pid| parent(pid)).take(3).any(|pid| {
+        let command = of_process(&pid, "cmdline");
+        let words: Vec<&str> = command.split('\0').collect();
+
+        // Other programs have workers, too, and may call ansible-runner as a library.
+        let is_runner = words.iter().any(|word| word.replace('_', "-").ends_with("ansible-runner"));
+        let names_folder = words.iter().any(|word| word.starts_with("--private-data-dir"));
+        is_runner && words.contains(&"worker") && (words.contains(&"--delete") || !names_folder)
+    })
 }
 
 /// Whether a file at this path of the controller is deleted when the job ends. The path need not exist.

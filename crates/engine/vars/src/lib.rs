@@ -1,6 +1,8 @@
 //! Variables: their definitions, and which definition a task on a host sees.
 
 pub mod bridge;
+mod cache;
+pub mod callbacks;
 pub mod extension;
 mod facts;
 mod installed;

@@ -118,7 +118,7 @@ impl SharedVars {
         self.settings.release.is_some_and(|release| release.has(change))
     }
 
-    fn warn_of(&self, change: Change, at: Span) {
+    pub(super) fn warn_of(&self, change: Change, at: Span) {
         let (releases, bit) = (&self.releases, 1 << change as u32);
         if releases.is_unreported(change)
             && releases.reported.fetch_or(bit, Ordering::Relaxed) & bit == 0

@@ -6,7 +6,6 @@ import contextlib
 import datetime
 import io
 import json
-import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -17,7 +16,7 @@ from ansible.inventory.host import Host
 from ansible.parsing import vault
 from ansible.parsing.dataloader import DataLoader
 from ansible.plugins import loader
-from values import find_collections, from_wire, marked, to_line
+from values import find_collections, from_wire, marked, own_pipes, to_line
 
 FILES = ("host_group_vars", "ansible.builtin.host_group_vars", "ansible.legacy.host_group_vars")
 Request = dict[str, Any]
@@ -125,10 +124,7 @@ def inventory(request: Request, files: DataLoader) -> Any:
 
 
 def main() -> None:
-    requests, answers = os.fdopen(os.dup(0), encoding="utf-8"), os.fdopen(os.dup(1), "w", encoding="utf-8")
-    # programs that plug-ins start must neither read the requests nor write between the answers
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.dup2(2, 1)
+    requests, answers = own_pipes()
     setup = json.loads(requests.readline())
     find_collections(setup["collections"])
     files = DataLoader()

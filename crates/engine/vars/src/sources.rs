@@ -28,6 +28,9 @@ impl SharedVars {
         for (index, play) in plays.into_iter().enumerate() {
             let vars = Arc::new(PlayVars::new(play));
             self.begin_play(&vars.dir);
+            if !vars.is_of_quorate {
+                self.open_cache(play.span)?;
+            }
             let read_lock = |lock: &std::sync::RwLock<Arc<Dict>>| {
                 lock.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
             };

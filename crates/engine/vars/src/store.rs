@@ -2,10 +2,12 @@
 //!
 //! **Invariant:** text from a host or a command is untrusted: it is never rendered as a template.
 
+use crate::cache::FactCache;
 use quorate_inventory::{Inventory, InventoryError, SourceFailure};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::Loader;
 use quorate_playbook::settings::Settings;
+use quorate_playbook::settings::release::Change;
 use quorate_report::{Event, display};
 use quorate_template::Engine;
 use quorate_value::{Dict, Str, Value};
@@ -220,7 +222,9 @@ pub struct SharedVars {
     hosts: RwLock<HashMap<Arc<str>, Arc<RwLock<HostVars>>>>,
     groups: Mutex<Option<Value>>,
     /// The fact cache, if there is one.
-    cache: Option<super::facts::FactCache>,
+    cache: Option<FactCache>,
+    /// The `hosts` and the `vars` of the running play as they are written, for callbacks.
+    pub written_play: Mutex<Dict>,
 }
 
 impl SharedVars {
@@ -234,11 +238,12 @@ impl SharedVars {
         own: Arc<super::OwnPlugins>,
     ) -> Self {
         let engine = crate::render::engine(&settings);
-        let cache = super::facts::FactCache::of(&settings);
+        let cache = FactCache::of(&settings, &options.playbook_dir);
         let plugins = super::Plugins::new(&options.playbook_dir, &settings, own);
         SharedVars {
             releases: super::releases::Releases::new(&settings, &options.playbook_dir),
             cache,
+            written_play: Mutex::default(),
             settings,
             options,
             inventory: RwLock::new(inventory),
@@ -306,14 +311,60 @@ impl SharedVars {
         let mut hosts = self.hosts.write().unwrap_or_else(std::sync::PoisonError::into_inner);
         let host = hosts.entry(Arc::from(name)).or_default().clone();
         drop(hosts);
-        if let Some(facts) = self.cache.as_ref().and_then(|cache| cache.load(name)) {
+        if let Err(why) = self.read_cache(name, &host) {
+            self.notice(why);
+        }
+        host
+    }
+
+    fn read_cache(&self, name: &str, host: &RwLock<HostVars>) -> Result<(), String> {
+        if let Some(cache) = &self.cache
+            && let Some(facts) = cache.load(name)?
+        {
             self.store_facts(
                 name,
                 &mut host.write().unwrap_or_else(std::sync::PoisonError::into_inner),
                 &facts,
             );
         }
-        host
+        Ok(())
+    }
+
+    /// Fails if the plug-in of the fact cache is not installed.
+    pub fn check_cache(&self) -> Result<(), Diag> {
+        let Some(FactCache::Plugin(plugin)) = &self.cache else { return Ok(()) };
+        plugin.check().map_err(|why| Diag::error("E0208", why))
+    }
+
+    /// Reads the facts of all hosts from a cache plug-in, so that no task runs with only some of them.
+    pub(super) fn open_cache(&self, play: quorate_value::Span) -> Result<(), Diag> {
+        let Some(cache) = &self.cache else { return Ok(()) };
+        let FactCache::Plugin(plugin) = cache else {
+            self.warn_of(Change::PlainFactCache, play);
+            return Ok(());
+        };
+
+        let hosts: Vec<_> = self.cached_hosts().into_iter().map(|name| (self.host(&name), name)).collect();
+        if !plugin.open() {
+            return Ok(());
+        }
+        match hosts.iter().try_for_each(|(host, name)| self.read_cache(name, host)) {
+            Err(why) if self.options.lenient => self.notice(why),
+            Err(why) => return Err(Diag::error("E0208", why)),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    fn cached_hosts(&self) -> Vec<Arc<str>> {
+        let inventory = self.inventory();
+        inventory.hosts().map(|host| inventory.host_name(host).clone()).chain(["localhost".into()]).collect()
+    }
+
+    fn forget_cached(&self, host: &str) {
+        if let Some(Err(why)) = self.cache.as_ref().map(|cache| cache.forget(host)) {
+            self.notice(format!("cannot delete the cached facts of {host}: {why}"));
+        }
     }
 
     /// Stores facts of a host, given by their full names. Those that [`may_be_variable`](super::facts::may_be_variable)
@@ -351,12 +402,8 @@ impl SharedVars {
 
     /// `--flush-cache`: deletes the cached facts of all hosts.
     pub fn flush_cache(&self) {
-        if let Some(cache) = &self.cache {
-            let inventory = self.inventory();
-            for host in inventory.hosts() {
-                cache.forget(inventory.host_name(host));
-            }
-            cache.forget("localhost");
+        for host in self.cached_hosts() {
+            self.forget_cached(&host);
         }
     }
 
@@ -430,9 +477,7 @@ impl SharedVars {
             vars.injected = Arc::default();
             vars.cacheable = Arc::default();
         });
-        if let Some(cache) = &self.cache {
-            cache.forget(host);
-        }
+        self.forget_cached(host);
     }
 
     /// The loader. It must be set before tasks run.

@@ -4,7 +4,7 @@ import importlib
 import json
 import os
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, TextIO
 
 from ansible import release, template
 
@@ -46,6 +46,14 @@ def find_collections(paths: list[str]) -> None:
         # ansible-core 2.14 has read the others from its settings
         config = importlib.import_module("ansible.utils.collection_loader").AnsibleCollectionConfig
         config.playbook_paths = [os.path.dirname(os.path.abspath(paths[0]))]
+
+
+def own_pipes() -> tuple[TextIO, TextIO]:
+    """The requests and the answers. Programs that plug-ins start can neither read the former nor write between the latter."""
+    pipes = os.fdopen(os.dup(0), encoding="utf-8"), os.fdopen(os.dup(1), "w", encoding="utf-8")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(2, 1)
+    return pipes
 
 
 def to_line(message: dict[str, Any]) -> str:

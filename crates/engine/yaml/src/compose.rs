@@ -15,6 +15,7 @@ use crate::scalar::{self, ScalarTag};
 use quorate_value::{FileId, Key, Keyed, Span, Str, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The deepest nesting of nodes. PyYAML fails at about 300 levels (Python's recursion limit).
 pub const MAX_DEPTH: u32 = 256;
@@ -30,6 +31,13 @@ pub struct ParseOptions {
     pub trusted: bool,
     /// Whether the tags `!vault` and `!unsafe` are supported. If not, they are errors like every unknown tag.
     pub local_tags: bool,
+}
+
+static UNSAFE_IS_TEXT: AtomicBool = AtomicBool::new(false);
+
+/// Sets whether `!unsafe 3.10` is text, as up to ansible-core 2.18. That holds for all files of a project, so for the process.
+pub fn read_unsafe_as_text(is_text: bool) {
+    UNSAFE_IS_TEXT.store(is_text, Ordering::Relaxed);
 }
 
 impl Default for ParseOptions {
@@ -517,6 +525,7 @@ impl<'a> Composer<'a> {
             return Err(Self::unknown_tag(tag, span));
         }
         match tag {
+            tag::UNSAFE if UNSAFE_IS_TEXT.load(Ordering::Relaxed) => of_kind(ScalarTag::Str),
             // As in Ansible, scalars with these tags resolve like plain ones, even if they are quoted.
             tag::UNSAFE => of_kind(scalar::resolve(text)),
             tag::VAULT | tag::VAULT_OLD => {

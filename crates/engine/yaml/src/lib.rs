@@ -24,7 +24,7 @@ mod quick;
 mod scalar;
 mod timestamp;
 
-pub use compose::{Document, MAX_DEPTH, MAX_NODES, ParseOptions};
+pub use compose::{Document, MAX_DEPTH, MAX_NODES, ParseOptions, read_unsafe_as_text};
 pub use emit::{EmitError, EmitStyle, is_unsafe, to_yaml};
 pub use error::{Typo, YamlError, YamlWarning};
 pub use hint::{MisplacedSpace, misplaced_space};

@@ -155,6 +155,12 @@ changes! {
     SkippedActions Some(18), None,
         "check mode skips `assemble`, and the result of a skipped `script` or `unarchive` has `failed`",
         "`assemble` reports its change, as it always does in `quorate plan`; those results lack `failed`";
+    UnsafeText Some(18), None,
+        "a value with `!unsafe`, such as an answer in a survey of AWX, is text",
+        "it becomes a number or a boolean if it looks like one, even in quotes";
+    PlainFactCache Some(18), None,
+        "the fact cache has plain JSON under the name of each host",
+        "it has tagged values under `s1_HOST`";
     VaultTextInYaml Some(18), Some(21),
         "`to_yaml` and `to_nice_yaml` write the plain text of a vaulted value",
         "they write its ciphertext";

@@ -12,7 +12,7 @@ use crate::progress::{Line, Progress, host_list, without_role};
 use crate::wrap::fitted_event;
 use crate::{Event, EventSink, Recap};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Without a terminal, a wait with a known reason gets a line after this time.
@@ -32,7 +32,10 @@ struct Shared {
     progress: Mutex<Progress>,
     has_ended: AtomicBool,
     is_by_tags: AtomicBool,
+    wording: OnceLock<Wording>,
 }
+
+type Wording = Box<dyn Fn(&str) -> String + Send + Sync>;
 
 /// What a run is waiting for.
 struct Wait {
@@ -53,6 +56,7 @@ impl ShortView {
             progress,
             has_ended,
             is_by_tags: AtomicBool::new(false),
+            wording: OnceLock::new(),
         }));
         let watched = view.clone();
         std::thread::spawn(move || watched.show_waits(is_terminal));
@@ -63,6 +67,11 @@ impl ShortView {
     pub fn group_by_tags(&self) {
         *self.progress() = Progress::by_tags();
         self.0.is_by_tags.store(true, Ordering::Relaxed);
+    }
+
+    /// Passes each message, warning and error through this function, which also decides where their lines end.
+    pub fn reword(&self, wording: impl Fn(&str) -> String + Send + Sync + 'static) {
+        self.0.wording.get_or_init(|| Box::new(wording));
     }
 
     /// Removes the region, and prints the failures and those `messages` that are still missing. Returns what the run has
@@ -85,6 +94,11 @@ impl ShortView {
         // scripts find the messages and failures of a playbook on standard output
         let trouble =
             if self.0.is_by_tags.load(Ordering::Relaxed) { display::event_out } else { display::event_err };
+        let worded = |text: &str| match self.0.wording.get() {
+            Some(wording) => wording(text),
+            None => fitted_event(text),
+        };
+
         match line {
             Line::Step(number, title) => {
                 display::event_out(&format!("{} {title}", paint(Tone::Changed, &format!("step {number}:"))));
@@ -103,9 +117,9 @@ impl ShortView {
                 display::event_out(&format!("{name:<16} {result}"));
             }
             Line::Diff(text) => display::event_out(text),
-            Line::Message(text) => display::event_out(&fitted_event(text)),
-            Line::Warning(text) => trouble(&paint(Tone::Warning, &fitted_event(text))),
-            Line::Error(text) => trouble(&paint(Tone::Error, &fitted_event(text))),
+            Line::Message(text) => display::event_out(&worded(text)),
+            Line::Warning(text) => trouble(&paint(Tone::Warning, &worded(text))),
+            Line::Error(text) => trouble(&paint(Tone::Error, &worded(text))),
         }
     }
 

@@ -85,8 +85,27 @@ impl PlayCompiler {
             }
         }
         search.template_plugins();
-        search.found.callbacks = plugins.own.all("callback").iter().filter_map(unloaded_callback).collect();
+
+        let callbacks = quorate_vars::callbacks::unasked(&plugins.own);
+        if !callbacks.is_empty() && quorate_vars::python().is_none() {
+            search.found.callbacks = callbacks.iter().map(unloaded_callback).collect();
+        }
+        // An operation on a cluster has to work in any folder at night, and it reads no cached facts.
+        if !plays.iter().all(|play| quorate_vars::shipped::is_playbook(&play.file)) {
+            search.found.own.extend(self.unusable_settings());
+        }
         search.found
+    }
+
+    fn unusable_settings(&self) -> impl Iterator<Item = Diag> {
+        let refused = self.shared.settings.refused(&quorate_playbook::environment).into_iter().map(|name| {
+            Diag::error(
+                "E0209",
+                format!("the setting {name} would change results, and Quorate cannot honour it"),
+            )
+            .help("remove it, or run without it: --lenient")
+        });
+        refused.chain(self.shared.check_cache().err())
     }
 
     /// Whether a dynamic include may have a task that needs a plug-in of the project. Only then are includes read early.
@@ -380,13 +399,10 @@ fn uses_plugin(text: &str, kind: &str, name: &str) -> bool {
 }
 
 /// The warning about a callback that ansible-core would load without a setting. The output warns of the enabled ones.
-fn unloaded_callback((name, file): &(String, PathBuf)) -> Option<Diag> {
-    let text = std::fs::read_to_string(file).unwrap_or_default().replace(' ', "").replace('"', "'");
-    let signs = ["CALLBACK_NEEDS_ENABLED=True", "CALLBACK_NEEDS_WHITELIST=True", "CALLBACK_TYPE='stdout'"];
-    let why = format!(
-        "the callback `{name}` ({}) is not loaded: Quorate runs no callbacks in Python",
-        file.display()
-    );
-    (!signs.iter().any(|sign| text.contains(sign)))
-        .then(|| Diag::warning("W0208", why).help("--events FILE writes the events of a run as JSON"))
+fn unloaded_callback((name, file): &(String, PathBuf)) -> Diag {
+    Diag::warning(
+        "W0208",
+        format!("the callback `{name}` ({}) is not loaded, since it is written in Python", file.display()),
+    )
+    .help("install ansible-core on this controller")
 }

@@ -50,7 +50,7 @@ static SPEC: Spec = Spec::new(
         .default_str("%Y%m%d%H%M.%S")
         .doc("Format of `access_time`, as for `strptime`."),
     Param::str("_original_basename").doc("Name to append if the path is a directory; set by other modules."),
-    Param::bool("_diff_peek").doc("Checks whether the file is binary; set by other modules."),
+    Param::bool("_diff_peek").doc("No effect; only ansible-core's own actions set it."),
 ])
 .files()
 .diff();
