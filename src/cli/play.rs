@@ -1,6 +1,7 @@
 //! `quorate play` and `ansible-playbook`: runs playbooks.
 
 pub(super) mod closing;
+mod job;
 pub(super) mod resume;
 
 use super::common::{self, CommonArgs, Project};
@@ -347,15 +348,19 @@ async fn start(
     ansible: bool,
 ) -> Result<(EtcdRun, Option<ShortView>), CommandError> {
     let shows_tags = !args.is_operation && !ansible && closing::shows_tags(project, books);
-    let is_short = (args.is_operation || shows_tags) && !args.step;
-    let short = if is_short { closing::start(project, &args.shape) } else { None };
+    let is_job = job::is_operation(project, books);
+    let is_short = (args.is_operation || is_job || shows_tags) && !args.step;
+    let short = if is_short { closing::start(project, &args.shape, is_job) } else { None };
     if shows_tags && let Some((_, view)) = &short {
         view.group_by_tags();
+    }
+    if is_job && let Some((run, view)) = &short {
+        job::reword_advice(project, run, view);
     }
 
     let (run, view) =
         short.map_or_else(|| (common::run_with_output(project), None), |(run, view)| (run, Some(view)));
-    if args.is_operation && !args.shape.check {
+    if (args.is_operation || is_job) && !args.shape.check {
         run.summary.end_with_command();
     }
     if let Some(saved_plan) = saved_plan {
@@ -402,10 +407,16 @@ async fn run_to_end(
     for probed in &probed {
         run.emit(quorate_report::Event::Probed(Arc::new(probed.clone())));
     }
+
+    // The statistics of a job come last, since they carry its result.
+    let is_job = job::is_operation(project, books);
     if code == status::DONE {
-        runner.finish();
+        if !is_job {
+            runner.finish();
+        }
         let plays = books.iter().any(|book| !book.plays.is_empty());
-        if plays && !runner.met_hosts && !ansible && !args.shape.lenient && !run.is_interrupted() {
+        if plays && !runner.met_hosts && (is_job || !ansible) && !args.shape.lenient && !run.is_interrupted()
+        {
             super::project::warn_of_half_an_environment(&project.shared.options.sources);
             let why = common::without_inventory(project).unwrap_or_else(|| {
                     "no play matches a host in the inventory; nothing was run\n`quorate inventory --graph` shows the inventory; with --lenient this is a warning".to_owned()
@@ -415,7 +426,7 @@ async fn run_to_end(
     }
     let summary = run.summary.take();
     let progress = view.map(|view| view.end(&summary.lines, &runner.recap));
-    if progress.is_some() && !args.is_operation {
+    if progress.is_some() && !args.is_operation && !is_job {
         closing::print_recap(project, &runner.recap);
     }
     for line in probed.iter().flat_map(quorate_report::probed::ProbeResults::lines) {
@@ -425,7 +436,7 @@ async fn run_to_end(
     if code == status::DONE && runner.status() == 0 && !run.is_interrupted() {
         forget_stored_results(&run).await;
     }
-    let code = exit_status(&run, code, runner.status(), ansible);
+    let mut code = exit_status(&run, code, runner.status(), ansible);
     // a run that only shows its changes ends with the command that makes them
     let closing = match &progress {
         Some(progress) if code != status::DONE || summary.confirm.is_empty() => {
@@ -433,6 +444,11 @@ async fn run_to_end(
         }
         _ => None,
     };
+    if is_job {
+        code = job::end(project, &run, &mut runner.recap, code, &summary.confirm);
+        run.emit(Event::Finished(runner.recap.clone()));
+    }
+
     run.pool.close().await;
     if let Some(recording) = &recording {
         if recording.reports() {

@@ -38,7 +38,7 @@
     quorate_confirm: "{{ etcd_next.confirm }}"
   when: etcd_next.prints
 
-- name: "Step: {{ etcd_next.title }}"
+- name: "Step: {{ etcd_next.title | default('none') }}"
   ansible.builtin.include_tasks: "steps/{{ etcd_next.step }}.yml"
   vars:    # only these hosts are changed: the state of the cluster is read from the others
     etcd_here: "{{ etcd_next.hosts }}"

@@ -6,7 +6,7 @@ argument_specs:
     options:
       etcd_snapshot:
         type: str
-        description: Snapshot, a file on the controller.
+        description: Snapshot, a file on the controller or in the second location.
       etcd_restore:
         type: str
         default: ""

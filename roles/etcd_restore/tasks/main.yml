@@ -12,7 +12,7 @@
 
 - name: Verify the snapshot
   etcd_snapshot_copy:
-    src: "{{ etcd_restore_file }}"
+    src: "{{ etcd_restore_source }}"
     passphrase_file: "{{ etcd_backup_passphrase or omit }}"
     bare: "{{ etcd_restore_bare }}"
   register: etcd_file

@@ -13,17 +13,18 @@ use std::io::IsTerminal as _;
 use std::sync::Arc;
 
 /// Creates a run with the short output; `None` with `-v`, and if a callback for programs is set.
-pub(super) fn start(project: &Project, shape: &CommonArgs) -> Option<(EtcdRun, ShortView)> {
+pub(super) fn start(project: &Project, shape: &CommonArgs, is_job: bool) -> Option<(EtcdRun, ShortView)> {
     if project.output.verbosity > 0
         || matches!(common::stdout_callback(project).as_str(), "json" | "minimal" | "oneline")
     {
         return None;
     }
     let is_dumb = quorate_playbook::environment("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
-    let is_terminal = !shape.plain && !is_dumb && std::io::stdout().is_terminal();
+    let is_terminal =
+        !shape.plain && !is_dumb && !common::is_under_runner(project) && std::io::stdout().is_terminal();
     let running = Arc::new(RunningSteps::default());
     let view = ShortView::new(project.look, shape.check, is_terminal, running.clone());
-    let run = common::run_with_readers(project, Box::new(view.clone()), Vec::new());
+    let run = common::run_with_view(project, view.clone(), is_job);
     run.running.set(running).ok();
     Some((run, view))
 }

@@ -245,6 +245,10 @@ fn sources(context: &EtcdContext) -> String {
     if sources.iter().map(|source| full(Path::new(source))).eq(configured.iter().map(|path| full(path))) {
         return String::new();
     }
+    // The inventory of a job is gone when somebody reads the advice.
+    if sources.iter().any(|source| quorate_vars::job::is_transient(Path::new(source))) {
+        return String::new();
+    }
     let here = std::env::current_dir().unwrap_or_default();
     let shown = |source: &String| {
         let path = Path::new(source).strip_prefix(&here).unwrap_or(Path::new(source));

@@ -122,7 +122,7 @@ pub static SPECS: &[Spec] = &[
     ])
     .check(CheckSupport::Partial),
     module("etcd_snapshot_copy", "Verify a snapshot on the controller, and copy it to the host").params(&[
-        Param::path("src").required().doc("Snapshot file on the controller, compressed and encrypted or not."),
+        Param::path("src").required().doc("Snapshot file on the controller or in a second location, compressed and encrypted or not."),
         Param::path("dest").doc("Path on the host for the decrypted snapshot. Without it, the snapshot is only verified."),
         Param::path("passphrase_file").doc("File with the passphrase of an encrypted snapshot. The vault passwords of the run are tried, too."),
         Param::bool("bare").default_bool(false).doc("Whether the file is a copy of `member/snap/db` of a stopped member, which has no hash at its end."),

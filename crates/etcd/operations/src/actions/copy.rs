@@ -6,6 +6,7 @@
 use super::snapshot::{passphrase, stamp};
 use quorate_data::{alarms, bolt, revision};
 use quorate_looking::backups::{self, saved_at};
+use quorate_looking::context::cluster::Cluster;
 use quorate_looking::{EtcdCall, inventory};
 use quorate_protocol::hex;
 use quorate_run::actions::files;
@@ -14,7 +15,7 @@ use quorate_store::database::{self, Database};
 use quorate_value::{Dict, Value, dict};
 use sha2::Digest as _;
 use std::os::fd::AsRawFd as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Length of the hash at the end of a snapshot, in bytes. It covers everything before it.
 const HASH: usize = 32;
@@ -23,7 +24,7 @@ const SECTOR: u64 = 512;
 
 pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let args = super::checked(call)?;
-    let path = Path::new(args.text("src"));
+    let path = &*on_controller(call, args.text("src")).await?;
     let wrong = |text: &str| TaskFailure::action(format!("{} {text}", path.display()));
     let io = |error: std::io::Error| wrong(&format!("cannot be read: {error}"));
     let mut secrets = call.run.shared.vault.clone();
@@ -80,6 +81,17 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     result.insert("changed", copied.get("changed").cloned());
     result.insert("dest", dest);
     Ok(result)
+}
+
+/// The path of a snapshot, which is downloaded first if it is in a second location.
+async fn on_controller(call: &EtcdCall<'_>, name: &str) -> Result<PathBuf, TaskFailure> {
+    let context = super::context(call);
+    let (Some((place, file)), Some(cluster)) = (backups::remote(name), Cluster::of(&context, call.host))
+    else {
+        return Ok(name.into());
+    };
+    let fetched = backups::Backups::of(&context, &cluster).fetch(place, file).await;
+    fetched.map_err(|error| TaskFailure::action(format!("cannot download {name}: {error}")))
 }
 
 /// The IDs and the peer URLs of the members in a database, as far as it can be read.
