@@ -37,8 +37,9 @@ pub struct RunnerEvents {
     failed: HashSet<Arc<str>>,
     /// Whether only the tasks that change something or fail are reported.
     is_terse: bool,
-    /// The start of the current task, until it has such a result.
-    withheld: Option<RunnerEvent>,
+    /// The starts of the current play and task, until they have such a result.
+    withheld_play: Option<RunnerEvent>,
+    withheld_task: Option<RunnerEvent>,
 }
 
 /// What ansible-runner and AWX set in the environment.
@@ -103,7 +104,7 @@ impl RunnerEvents {
             notified: Vec::new(),
             failed: HashSet::new(),
             is_terse: false,
-            withheld: None,
+            withheld_play: None, withheld_task: None,
         }
     }
 
@@ -116,12 +117,16 @@ impl RunnerEvents {
     /// Those translations of an event that a terse run reports.
     fn notable(&mut self, event: &Event, mut events: Vec<RunnerEvent>) -> Vec<RunnerEvent> {
         match event {
+            Event::PlayStarted { .. } => {
+                self.withheld_play = events.pop();
+                Vec::new()
+            }
             Event::TaskStarted { .. } => {
-                self.withheld = events.pop();
+                self.withheld_task = events.pop();
                 Vec::new()
             }
             Event::Result { outcome, .. } if !matches!(outcome.status, Status::Ok | Status::Skipped) => {
-                self.withheld.take().into_iter().chain(events).collect()
+                self.withheld_play.take().into_iter().chain(self.withheld_task.take()).chain(events).collect()
             }
             Event::Result { .. }
             | Event::Item { .. }
@@ -261,8 +266,11 @@ impl RunnerEvents {
 
     /// Prints an event. The lines up to the next mark are its output.
     fn begin(&self, name: &str, own: Dict) {
-        let around = if own.contains_key("task_uuid") { Dict::new() } else { self.task.clone() };
-        let mut data = [self.play.clone(), around, own].into_iter().fold(self.playbook.clone(), with);
+        let is_in_task = self.withheld_task.is_none() && !own.contains_key("task_uuid") && name != "playbook_on_play_start";
+        let task = if is_in_task { self.task.clone() } else { Dict::new() };
+        let play = if self.withheld_play.is_none() { self.play.clone() } else { Dict::new() };
+
+        let mut data = [play, task, own].into_iter().fold(self.playbook.clone(), with);
         let id = data.get("uuid").map_or_else(uuid, str_of);
         data.insert("uuid", &id);
         let pid = std::process::id();
