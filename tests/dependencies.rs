@@ -75,7 +75,7 @@ fn every_dependency_is_used() {
         let for_features = items(&package["metadata"]["cargo-shear"]["ignored"]);
         for dependency in items(&package["dependencies"]) {
             let name = text(&dependency["name"]);
-            taken.insert(name.to_owned());
+            taken.insert(dependency["rename"].as_str().unwrap_or(name).to_owned());
             let word = match text(&dependency["rename"]) {
                 "" => library(name).unwrap_or_else(|| name.replace('-', "_")),
                 other => other.replace('-', "_"),

@@ -12,6 +12,9 @@ pub mod program;
 pub mod secrets;
 pub mod settings;
 
+#[cfg(test)]
+use quorate_agent as _;
+
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 

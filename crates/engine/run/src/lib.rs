@@ -23,6 +23,9 @@ pub mod supervisor;
 pub mod target;
 pub mod task;
 
+#[cfg(test)]
+use quorate_agent as _;
+
 pub use cause::FailureCause;
 pub use runner::{Playbook, Runner};
 

@@ -28,6 +28,9 @@ mod store;
 mod variants;
 mod view;
 
+#[cfg(test)]
+use quorate_agent as _;
+
 pub use bridge::{collection_paths, collections, playbook_python, python};
 pub use levels::Level;
 pub use own_plugins::{OwnAction, OwnPlugins};
