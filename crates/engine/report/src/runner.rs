@@ -104,7 +104,8 @@ impl RunnerEvents {
             notified: Vec::new(),
             failed: HashSet::new(),
             is_terse: false,
-            withheld_play: None, withheld_task: None,
+            withheld_play: None,
+            withheld_task: None,
         }
     }
 
@@ -266,7 +267,9 @@ impl RunnerEvents {
 
     /// Prints an event. The lines up to the next mark are its output.
     fn begin(&self, name: &str, own: Dict) {
-        let is_in_task = self.withheld_task.is_none() && !own.contains_key("task_uuid") && name != "playbook_on_play_start";
+        let is_in_task = self.withheld_task.is_none()
+            && !own.contains_key("task_uuid")
+            && name != "playbook_on_play_start";
         let task = if is_in_task { self.task.clone() } else { Dict::new() };
         let play = if self.withheld_play.is_none() { self.play.clone() } else { Dict::new() };
 

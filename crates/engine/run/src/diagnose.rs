@@ -54,8 +54,11 @@ pub(super) fn chain(scope: &TaskScope, step: &Step, failure: &FailureDetails) ->
     if let Some((condition, span)) = assertion.filter(|_| !failure.hidden) {
         chain.links.push((format!("`{}` is not true", str_of(condition)), span));
     }
-    let quiet =
-        scope.shared.options.ansible_mode || failure.ignored || failure.result.contains_key("refused");
+    let is_built_in = quorate_value::source_of(step.task.span.file)
+        .is_some_and(|file| quorate_vars::shipped::contains(&file.path));
+    let quiet = (scope.shared.options.ansible_mode && !is_built_in)
+        || failure.ignored
+        || failure.result.contains_key("refused");
     if !quiet && let Some((code, help)) = code_and_help(scope, step, failure) {
         chain.code = Some(code);
         let help = match assertion {

@@ -23,6 +23,10 @@ fn fact_key(name: &str) -> &str {
     name.strip_prefix("ansible_").filter(|short| *short != "local").unwrap_or(name)
 }
 
+fn unusable_cache(why: String) -> Diag {
+    Diag::error("E0208", why).help("to run without cached facts, set ANSIBLE_CACHE_PLUGIN=memory")
+}
+
 /// The options of the command line that affect variables and tasks.
 #[derive(Debug, Clone, Default)]
 pub struct RunOptions {
@@ -333,7 +337,7 @@ impl SharedVars {
     /// Fails if the plug-in of the fact cache is not installed.
     pub fn check_cache(&self) -> Result<(), Diag> {
         let Some(FactCache::Plugin(plugin)) = &self.cache else { return Ok(()) };
-        plugin.check().map_err(|why| Diag::error("E0208", why))
+        plugin.check().map_err(unusable_cache)
     }
 
     /// Reads the facts of all hosts from a cache plug-in, so that no task runs with only some of them.
@@ -350,7 +354,7 @@ impl SharedVars {
         }
         match hosts.iter().try_for_each(|(host, name)| self.read_cache(name, host)) {
             Err(why) if self.options.lenient => self.notice(why),
-            Err(why) => return Err(Diag::error("E0208", why)),
+            Err(why) => return Err(unusable_cache(why)),
             Ok(()) => {}
         }
         Ok(())

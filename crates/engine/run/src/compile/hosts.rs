@@ -34,7 +34,7 @@ impl PlayCompiler {
                 PatternMismatch::Silent => {}
                 // names with typos were refused before the run: these are groups that an inventory may lack
                 PatternMismatch::Warned
-                    if !self.shared.options.ansible_mode
+                    if (!self.shared.options.ansible_mode || quorate_vars::shipped::contains(&play.file))
                         && matches!(warning, quorate_inventory::InventoryWarning::NoMatch { .. }) => {}
                 PatternMismatch::Warned => (self.report)(Event::Warning(text)),
             }
