@@ -109,8 +109,16 @@ pub fn recognise(from: &mut dyn SeekRead) -> io::Result<Option<ArchiveFormat>> {
     } else if is_tar_header(&head) {
         Some(ArchiveFormat::Tar)
     } else {
-        None
+        // A zip archive is read from its end, so a program may stand before it.
+        let is_zip = ::zip::ZipArchive::new(BufReader::new(&mut *from)).is_ok();
+        from.seek(SeekFrom::Start(0))?;
+        is_zip.then_some(ArchiveFormat::Zip)
     })
+}
+
+/// A name that is not UTF-8 is read as Latin-1. With replacement characters, one file could overwrite another.
+fn tar_name(bytes: &[u8]) -> String {
+    String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect())
 }
 
 /// Old tar archives have no magic number, so the header is recognised by its checksum. An empty archive starts with
@@ -184,7 +192,7 @@ fn each_tar(from: impl Read, visit: EntryVisitor<'_>) -> io::Result<()> {
             let name = entry
                 .link_name_bytes()
                 .ok_or_else(|| io::Error::other("a link in the archive has no target"))?;
-            Ok(String::from_utf8_lossy(&name).into_owned())
+            Ok(tar_name(&name))
         };
         let kind = match header.entry_type() {
             tar::EntryType::Regular | tar::EntryType::Continuous | tar::EntryType::GNUSparse => {
@@ -201,7 +209,7 @@ fn each_tar(from: impl Read, visit: EntryVisitor<'_>) -> io::Result<()> {
         };
         let text =
             |bytes: Option<&[u8]>| bytes.map(|b| String::from_utf8_lossy(b).into_owned()).unwrap_or_default();
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let name = tar_name(&entry.path_bytes());
         // Old archives write directories as files whose names end with a slash.
         let kind = if kind == EntryKind::File && name.ends_with('/') { EntryKind::Directory } else { kind };
         let member = ArchiveEntry {

@@ -50,23 +50,28 @@ fn tar(members: &[Member]) -> io::Result<Vec<u8>> {
     builder.into_inner()
 }
 
-/// Creates a zip archive with deflated files. Directories have no entries.
+/// Creates a zip archive with deflated files.
 fn zip(members: &[Member]) -> io::Result<Vec<u8>> {
     let mut writer = zip::ZipWriter::new(io::Cursor::new(Vec::new()));
     let mut names = std::collections::HashSet::new();
 
     // Two paths of a task may lead to the same file.
-    for member in members.iter().filter(|member| member.is_file && names.insert(&member.name)) {
-        let mut file = File::open(&member.path)?;
-        let metadata = file.metadata()?;
+    for member in
+        members.iter().filter(|member| (member.is_file || member.path.is_dir()) && names.insert(&member.name))
+    {
+        let metadata = member.path.metadata()?;
         let (date, time) = dos_time(metadata.mtime());
         let options = zip::write::SimpleFileOptions::default()
             .last_modified_time(zip::DateTime::try_from_msdos(date, time).unwrap_or_default())
             .external_attributes(metadata.mode() << 16)
             .large_file(metadata.len() >= 1 << 31);
 
-        writer.start_file(&member.name, options)?;
-        io::copy(&mut file, &mut writer)?;
+        if metadata.is_dir() {
+            writer.add_directory(&member.name, options)?;
+        } else {
+            writer.start_file(&member.name, options)?;
+            io::copy(&mut File::open(&member.path)?, &mut writer)?;
+        }
     }
     Ok(writer.finish()?.into_inner())
 }

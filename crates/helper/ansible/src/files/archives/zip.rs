@@ -1,4 +1,4 @@
-//! The members of a zip archive, stored or deflated.
+//! The members of a zip archive, stored, deflated, or compressed by bzip2.
 //!
 //! Not supported: encryption, archives that span several disks, and other compression methods. These give an error.
 
@@ -36,8 +36,7 @@ pub(super) fn each(from: Box<dyn SeekRead>, visit: EntryVisitor<'_>) -> io::Resu
 }
 
 fn describe(file: &ZipFile<'_, impl Read>) -> io::Result<ArchiveEntry> {
-    // Programs on Unix write UTF-8 without marking it.
-    let name = String::from_utf8_lossy(file.name_raw()).into_owned();
+    let name = name_of(file)?;
     if file.encrypted() {
         return Err(io::Error::other(format!("{name} is encrypted, which is not supported")));
     }
@@ -56,7 +55,7 @@ fn describe(file: &ZipFile<'_, impl Read>) -> io::Result<ArchiveEntry> {
         ExtraField::ExtendedTimestamp(times) => Some(i64::from(times.mod_time()?.cast_signed())),
         _ => None,
     });
-    let mtime = exact.or_else(|| local_time(file.last_modified()?)).unwrap_or(0);
+    let mtime = exact.or_else(|| local_time(file.last_modified().unwrap_or_default())).unwrap_or(0);
     Ok(ArchiveEntry {
         name,
         kind,
@@ -65,6 +64,15 @@ fn describe(file: &ZipFile<'_, impl Read>) -> io::Result<ArchiveEntry> {
         mtime,
         size: file.size(),
     })
+}
+
+/// Programs on Unix write UTF-8 without marking it. Those on Windows write code page 437, and some of them backslashes.
+fn name_of(file: &ZipFile<'_, impl Read>) -> io::Result<String> {
+    let name = match std::str::from_utf8(file.name_raw()) {
+        Ok(name) => name.into(),
+        Err(_) => file.name().map_err(damaged)?,
+    };
+    Ok(if file.system() == zip::System::Dos { name.replace('\\', "/") } else { name.into_owned() })
 }
 
 fn local_time(at: zip::DateTime) -> Option<i64> {
@@ -81,14 +89,14 @@ mod tests {
 
     /// Reads an archive with one member for each of `places`, the offsets of their local headers. Two local headers
     /// exist, at offsets 0 and 30.
-    fn read_members(places: &[u32]) -> io::Result<Vec<String>> {
+    fn read_members(first_name: u8, places: &[u32]) -> io::Result<Vec<String>> {
         let numbers =
             |numbers: &[u16]| numbers.iter().flat_map(|number| number.to_le_bytes()).collect::<Vec<u8>>();
         let crc = flate2::Crc::new().sum().to_le_bytes();
         let local = [b"PK\x03\x04".to_vec(), numbers(&[20, 0, 0, 0, 0]), vec![0; 16]].concat();
         let mut bytes = local.repeat(2);
         let start = bytes.len() as u32;
-        for (name, place) in (b'a'..).zip(places) {
+        for (name, place) in (first_name..).zip(places) {
             let fixed = [b"PK\x01\x02".to_vec(), numbers(&[20, 20, 0, 0, 0, 0]), crc.to_vec(), vec![0; 8]];
             bytes.extend(fixed.concat());
             bytes.extend(numbers(&[1, 0, 0, 0, 0, 0, 0]));
@@ -108,9 +116,15 @@ mod tests {
     }
 
     #[test]
+    fn names_from_windows_stay_apart() {
+        assert_eq!(read_members(0x81, &[0, 30]).unwrap(), ["ü", "é"]);
+        assert_eq!(read_members(b'\\', &[0]).unwrap(), ["/"]);
+    }
+
+    #[test]
     fn members_with_shared_data_are_refused() {
-        assert_eq!(read_members(&[0, 30]).unwrap(), ["a", "b"]);
-        assert_eq!(read_members(&[30, 0]).unwrap(), ["a", "b"]);
-        assert!(read_members(&[0, 0]).unwrap_err().to_string().ends_with("two files in it overlap"));
+        assert_eq!(read_members(b'a', &[0, 30]).unwrap(), ["a", "b"]);
+        assert_eq!(read_members(b'a', &[30, 0]).unwrap(), ["a", "b"]);
+        assert!(read_members(b'a', &[0, 0]).unwrap_err().to_string().ends_with("two files in it overlap"));
     }
 }

@@ -110,11 +110,12 @@ impl ItemizedChanges {
 
 impl Job<'_> {
     /// The permission bits that a member gets: root keeps those of the archive, for other users the umask applies.
+    /// unzip keeps them for all users, except for the special bits.
     pub(super) fn mode_of(&self, mode: u32) -> u32 {
-        let exact = self
-            .options
-            .same_mode
-            .unwrap_or(rustix::process::geteuid().is_root() && self.format != ArchiveFormat::Zip);
+        if self.format == ArchiveFormat::Zip && self.options.same_mode.is_none() {
+            return mode & 0o777;
+        }
+        let exact = self.options.same_mode.unwrap_or(rustix::process::geteuid().is_root());
         if exact { mode } else { mode & !quorate_module::files::umask() & 0o777 }
     }
 }
