@@ -26,7 +26,8 @@ struct Concern {
 }
 
 impl Guard {
-    pub(crate) async fn check_detected(
+    /// Waits until the task may run, or refuses it. It gets a permit only if the guard has to wait for its member afterwards.
+    pub(crate) async fn admit(
         &self,
         call: &EtcdCall<'_>,
         detected: Vec<DetectedAction>,
@@ -49,15 +50,14 @@ impl Guard {
             return Ok(None);
         }
 
-        // Hosts that stop for good are judged together, or else the first ones would stop before the last is refused.
         let mut request = self.request(call, &concern);
         if self.only_deletes_idle_files(&mut request, &concern).await {
             return Ok(None);
         }
+
+        // Hosts that stop for good are judged together, or else the first ones would stop before the last is refused.
         request.show_waiting(true);
-        if concern.is_of_group()
-            && self.is_settled_by_group(&mut request, action).await.inspect_err(refused)?
-        {
+        if concern.is_of_group() && self.follow_group(&mut request, action).await.inspect_err(refused)? {
             request.show_waiting(false);
             return Ok(None);
         }
@@ -143,8 +143,8 @@ impl Guard {
         true
     }
 
-    /// Whether the decision about all hosts of the step leaves none to make about this one.
-    async fn is_settled_by_group(
+    /// Applies the decision about all hosts of the step to the request. Returns whether that leaves none to make about this one.
+    async fn follow_group(
         &self,
         request: &mut GuardRequest<'_>,
         action: &DetectedAction,

@@ -156,7 +156,7 @@ impl Guard {
             return Ok(None);
         }
         // boxed because every task calls this function, but few need the large future
-        Box::pin(self.check_detected(&EtcdCall { action: call, memory: &self.memory }, detected)).await
+        Box::pin(self.admit(&EtcdCall { action: call, memory: &self.memory }, detected)).await
     }
 
     /// The time until the next member of a cluster may stop.

@@ -254,12 +254,12 @@ impl Progress {
             Some(_) => Preparation::default(),
         };
 
-        // Whatever can still refuse the operation comes before its first change.
+        // Whatever can still refuse the operation comes before its first change on a host.
         let is_untouched = self.is_untouched();
         let mut plan = Box::pin(self.decide(session, &situation)).await?;
         check_extra_init(session, &plan)?;
         if is_untouched {
-            Box::pin(review(session, &situation, &mut plan)).await?;
+            Box::pin(check_for_clients(session, &situation, &mut plan)).await?;
         }
         Box::pin(take_precautions(session, &situation.facts, &plan)).await?;
 
@@ -269,7 +269,8 @@ impl Progress {
         let is_carried_out = plan.confirm.is_none() && !is_dry(session) && !session.args.bool("show");
         if is_carried_out && !plan.steps.is_empty() {
             removal::announce(session.call, &plan, &mut self.announced).await?;
-            if Box::pin(preparation.apply(session, &plan)).await? {
+            let are_facts_outdated = Box::pin(preparation.apply(session, &plan)).await?;
+            if are_facts_outdated {
                 self.collected = None;
             }
         }
@@ -416,7 +417,7 @@ fn is_dry(session: &EtcdSession<'_>) -> bool {
 }
 
 /// Checks the first plan from the side of the clients. If it has nothing to do, they need no second look at the members.
-async fn review(
+async fn check_for_clients(
     session: &mut EtcdSession<'_>,
     situation: &Situation,
     plan: &mut Plan,
