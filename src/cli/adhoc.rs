@@ -201,6 +201,12 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
             Value::from(pattern.as_str()),
         )
     };
+    project
+        .shared
+        .written_play
+        .lock()
+        .unwrap_or_else(std::sync::PoisonError::into_inner)
+        .insert("module", module.as_str());
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {
         let run = common::minimal_run(&project, args.one_line, args.tree.as_deref());

@@ -145,7 +145,9 @@ impl Readers {
         let mut enabled = Vec::new();
         for name in project.shared.settings.list("CALLBACKS_ENABLED") {
             let is_own = project.shared.plugins.own.file("callback", &name).is_some();
-            match callbacks::additional(&name, project.look.columns).filter(|_| !is_own) {
+            match callbacks::configured(&name, project.look.columns, &project.shared.settings)
+                .filter(|_| !is_own)
+            {
                 Some(reader) => beside.push(reader),
                 // The list may have stdout callbacks, which have no effect there.
                 None if !PRINTERS.contains(&short(&name)) && can_load(&name) => enabled.push(name),

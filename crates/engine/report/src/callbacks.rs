@@ -3,13 +3,13 @@
 //!
 //! In: the events of a run. Out: text on the terminal, or files in directories from environment variables.
 
-use super::display;
 use super::junit::escape as xml;
-use super::{Event, EventSink, Recap, ReportedResult, Status};
+use super::{Event, EventSink, Recap, ReportedResult, Status, display};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
+use quorate_playbook::settings::Settings;
 use quorate_value::{Dict, JsonStyle, Value, dict, source_of, str_of};
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,9 +19,14 @@ pub const BESIDE: [&str; 4] = ["timer", "profile_tasks", "junit", "tree"];
 
 /// Creates the reader for a name in `callbacks_enabled`; `None` if it is not supported.
 pub fn additional(name: &str, columns: usize) -> Option<Box<dyn EventSink>> {
+    configured(name, columns, &Settings::default())
+}
+
+/// The same, with the options that `ansible.cfg` has for it.
+pub fn configured(name: &str, columns: usize, settings: &Settings) -> Option<Box<dyn EventSink>> {
     Some(match name.rsplit('.').next().unwrap_or(name) {
         "timer" => Box::new(Timer { began: Instant::now(), columns }),
-        "profile_tasks" => Box::new(ProfileTasks::new(columns)),
+        "profile_tasks" => Box::new(ProfileTasks::new(columns, settings)),
         "junit" => Box::new(Junit::default()),
         "tree" => tree(directory("ANSIBLE_CALLBACK_TREE_DIR", "CALLBACK_TREE_DIR", ".ansible/tree")),
         _ => return None,
@@ -80,6 +85,8 @@ fn utc_now() -> String {
 #[derive(Default)]
 pub struct JsonCallback {
     plays: Vec<(Dict, Vec<JsonTask>)>,
+    /// The places of the current play's tasks that have no result yet.
+    unanswered: HashMap<StepId, VecDeque<usize>>,
 }
 
 struct JsonTask {
@@ -93,7 +100,13 @@ struct JsonTask {
 impl JsonCallback {
     fn result(&mut self, step: &Step, outcome: &ReportedResult) {
         let Some((_, tasks)) = self.plays.last_mut() else { return };
-        let Some(task) = tasks.iter_mut().rev().find(|task| task.step == step.id) else { return };
+        // With the strategy `free`, a task begins once for each host.
+        let unanswered = self.unanswered.get_mut(&step.id).and_then(VecDeque::pop_front);
+        let Some(at) = unanswered.or_else(|| tasks.iter().rposition(|task| task.step == step.id)) else {
+            return;
+        };
+        let task = &mut tasks[at];
+
         let mut result = without_internal_keys(&outcome.result);
         let censored = outcome.result.get("_ansible_no_log").is_some_and(Value::is_truthy);
         result.insert("_ansible_no_log", censored);
@@ -168,12 +181,14 @@ impl EventSink for JsonCallback {
                     "id" => format!("play-{}", self.plays.len() + 1),
                 };
                 self.plays.push((play, Vec::new()));
+                self.unanswered.clear();
             }
             Event::TaskStarted { step, title, .. } => {
                 if let Some((_, tasks)) = self.plays.last_mut() {
                     let about = dict! {
                         "name" => title.as_str(), "path" => task_position(step), "id" => format!("task-{}", tasks.len() + 1),
                     };
+                    self.unanswered.entry(step.id).or_default().push_back(tasks.len());
                     tasks.push(JsonTask {
                         step: step.id,
                         about,
@@ -222,12 +237,35 @@ struct ProfileTasks {
     columns: usize,
     now: Option<StepId>,
     tasks: IndexMap<StepId, (String, Instant, f64)>,
+    limit: usize,
+    order: String,
+    has_only_summary: bool,
 }
 
 impl ProfileTasks {
-    fn new(columns: usize) -> Self {
+    fn new(columns: usize, settings: &Settings) -> Self {
+        let option = |name: &str| {
+            let in_file = || settings.written("callback_profile_tasks", name).unwrap_or_default().to_owned();
+            crate::environment(&format!("PROFILE_TASKS_{}", name.to_uppercase())).unwrap_or_else(in_file)
+        };
+        let limit = match option("task_output_limit").as_str() {
+            "all" => usize::MAX,
+            number => number.parse().unwrap_or(20),
+        };
+        let order = option("sort_order");
+        let has_only_summary = Value::from(option("summary_only")).to_bool_loose() == Some(true);
+
         let now = Instant::now();
-        ProfileTasks { began: now, last: now, columns, now: None, tasks: IndexMap::new() }
+        ProfileTasks {
+            limit,
+            order,
+            has_only_summary,
+            began: now,
+            last: now,
+            columns,
+            now: None,
+            tasks: IndexMap::new(),
+        }
     }
 
     /// Formats seconds as `0:00:01.757`.
@@ -237,7 +275,7 @@ impl ProfileTasks {
         format!("{}:{:02}:{:02}.{thousandths:03}", whole / 3600, whole / 60 % 60, whole % 60)
     }
 
-    fn timestamp(&mut self) {
+    fn timestamp(&mut self) -> String {
         let now = Instant::now();
         if let Some((_, began, spent)) = self.now.and_then(|step| self.tasks.get_mut(&step)) {
             *spent = (now - *began).as_secs_f64();
@@ -250,7 +288,7 @@ impl ProfileTasks {
         );
         self.last = now;
         let stars = self.columns.saturating_sub(text.chars().count());
-        display::event_out(&format!("{text}{} ", "*".repeat(stars)));
+        format!("{text}{} ", "*".repeat(stars))
     }
 }
 
@@ -258,19 +296,24 @@ impl EventSink for ProfileTasks {
     fn event(&mut self, event: &Event) {
         match event {
             Event::TaskStarted { step, title, .. } => {
-                self.timestamp();
+                let time = self.timestamp();
+                if !self.has_only_summary {
+                    display::event_out(&time);
+                }
                 self.now = Some(step.id);
                 self.tasks.insert(step.id, (title.clone(), Instant::now(), 0.0));
             }
             Event::Finished(_) => {
                 banner("TASKS RECAP", self.columns);
-                self.timestamp();
+                display::event_out(&self.timestamp());
                 display::event_out(&format!("{} ", "=".repeat(self.columns)));
                 let mut tasks: Vec<&(String, Instant, f64)> = self.tasks.values().collect();
-                tasks.sort_by(|a, b| b.2.total_cmp(&a.2));
-                let limit = crate::environment("PROFILE_TASKS_TASK_OUTPUT_LIMIT");
-                let limit = limit.and_then(|n| n.parse().ok()).unwrap_or(20);
-                for (title, _, seconds) in tasks.into_iter().take(limit) {
+                match self.order.as_str() {
+                    "none" => {}
+                    "ascending" => tasks.sort_by(|a, b| a.2.total_cmp(&b.2)),
+                    _ => tasks.sort_by(|a, b| b.2.total_cmp(&a.2)),
+                }
+                for (title, _, seconds) in tasks.into_iter().take(self.limit) {
                     let name = format!("{title} ");
                     let name = name.as_str();
                     let width = self.columns.saturating_sub(9);

@@ -83,12 +83,13 @@ impl PythonCallbacks {
             return None;
         }
 
+        let module = self.shared.written_play.lock().unwrap_or_else(PoisonError::into_inner).remove("module");
         let list = |texts: &[String]| texts.iter().map(Value::from).collect::<Value>();
         let arguments = dict! {
             "args" => list(&[playbook.to_owned()]), "inventory" => list(&options.sources), "subset" => options.limit.clone(),
             "tags" => list(&options.run_tags), "skip_tags" => list(&options.skip_tags), "check" => options.check,
             "diff" => options.diff, "verbosity" => u32::from(options.verbosity), "forks" => options.forks,
-            "remote_user" => options.connection.user.clone(), "extra_vars" => list(&[]), "module_name" => "", "module_args" => "",
+            "remote_user" => options.connection.user.clone(), "extra_vars" => list(&[]), "module_name" => module, "module_args" => "",
         };
         let setup = dict! {
             "names" => list(&names), "stdout" => self.stdout.clone(), "arguments" => arguments,

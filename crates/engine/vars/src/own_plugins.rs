@@ -144,6 +144,11 @@ impl OwnPlugins {
             return None;
         }
         if let Some(file) = self.file("action", written) {
+            if matches!(written, "ara_label" | "ara_playbook" | "ara_record") {
+                return Some(OwnAction::Unsupported(format!(
+                    "`{written}` needs ARA's callback in its own process, which Quorate cannot do; the variables ara_playbook_labels and ara_playbook_name work"
+                )));
+            }
             return Some(OwnAction::Plugin(file));
         }
         let short = quorate_playbook::playbook::short_name(written);

@@ -227,7 +227,7 @@ pub struct SharedVars {
     groups: Mutex<Option<Value>>,
     /// The fact cache, if there is one.
     cache: Option<FactCache>,
-    /// The `hosts` and the `vars` of the running play as they are written, for callbacks.
+    /// The `hosts` and the `vars` of the running play as they are written, for callbacks. Before an ad-hoc command, its `module`.
     pub written_play: Mutex<Dict>,
 }
 
