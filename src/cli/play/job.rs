@@ -6,13 +6,13 @@ use crate::cli::common::{self, Project};
 use crate::cli::etcd::clusters;
 use crate::cli::etcd::operations::advice::for_a_job;
 use crate::cli::status;
-use quorate_looking::context::cluster::text;
+use quorate_looking::context::cluster::{EtcdContext, text};
 use quorate_operations::EtcdRun;
 use quorate_report::{Recap, ShortView, display};
 use quorate_run::Playbook;
 use quorate_run::summary::OTHER_COMMAND;
 use quorate_value::{Dict, Value, dict};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Whether a run is such a job. Copies of the playbooks are not, since programs may rely on all of their events.
 pub(super) fn is_operation(project: &Project, books: &[Playbook]) -> bool {
@@ -24,9 +24,38 @@ pub(super) fn is_operation(project: &Project, books: &[Playbook]) -> bool {
 }
 
 pub(super) fn reword_advice(project: &Project, run: &EtcdRun, view: &ShortView) {
-    let only = clusters::only(project, &clusters::context(run));
-    let cluster = only.map_or_else(|_| "CLUSTER".to_owned(), |only| only.cluster.name().to_owned());
-    view.reword(move |text| for_a_job(text, &cluster));
+    let context = clusters::context(run);
+    let all = clusters::selected(project, &context, &[]).unwrap_or_default();
+    let cluster = match &all[..] {
+        [only] => only.cluster.name().to_owned(),
+        _ => "CLUSTER".to_owned(),
+    };
+    let places: Vec<_> = all.iter().flat_map(|one| lasting_places(&context, one)).collect();
+
+    view.reword(move |text| {
+        let text = places.iter().fold(text.to_owned(), |text, (gone, lasting)| text.replace(gone, lasting));
+        for_a_job(&text, &cluster)
+    });
+}
+
+/// The folders with snapshots that end with the job, each with the place where these snapshots stay.
+fn lasting_places(context: &EtcdContext, of: &clusters::ConfiguredCluster) -> Vec<(String, String)> {
+    let folder = &of.backups.folder;
+    let Some(member) = of.cluster.spec.members.first().filter(|_| quorate_vars::job::is_transient(folder))
+    else {
+        return Vec::new();
+    };
+
+    let scope = context.scope(&member.host);
+    let source = text(&scope, "etcd_snapshot").and_then(|name| Some(name.rsplit_once('/')?.0.to_owned()));
+    let pair = |(gone, lasting): (PathBuf, Option<String>)| {
+        let lasting = lasting.filter(|place| !place.is_empty())?;
+        Some((format!("{}/", gone.display()), format!("{}/", lasting.trim_end_matches('/'))))
+    };
+    [(folder.join("fetched"), source), (folder.clone(), text(&scope, "etcd_backup_copy"))]
+        .into_iter()
+        .filter_map(pair)
+        .collect()
 }
 
 /// Adds the artifact to the recap, and returns the status. A job that waits for a confirmation must not look green.

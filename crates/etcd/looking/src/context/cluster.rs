@@ -232,6 +232,10 @@ pub const SELECTED_BY: &str = "quorate_selected_by";
 /// The options with which commands in advice select the same inventory, and log in as this one does. The commands must
 /// work as they are printed.
 pub fn inventories(context: &EtcdContext) -> String {
+    // The files of a job are gone when somebody reads the advice.
+    if quorate_vars::job::is_job() {
+        return String::new();
+    }
     let selection = text(&context.scope("localhost"), SELECTED_BY).unwrap_or_else(|| sources(context));
     selection + &context.run.shared.options.login
 }
@@ -243,10 +247,6 @@ fn sources(context: &EtcdContext) -> String {
     let sources = &shared.options.sources;
     let full = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
     if sources.iter().map(|source| full(Path::new(source))).eq(configured.iter().map(|path| full(path))) {
-        return String::new();
-    }
-    // The inventory of a job is gone when somebody reads the advice.
-    if sources.iter().any(|source| quorate_vars::job::is_transient(Path::new(source))) {
         return String::new();
     }
     let here = std::env::current_dir().unwrap_or_default();
