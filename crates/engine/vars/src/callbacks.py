@@ -119,7 +119,7 @@ class Run:
 
     def call(self, callback: Any, event: str, data: Data) -> None:
         arguments = self.arguments(event, data)
-        keywords = {"playbook_on_task_start": {"is_conditional": False}, "runner_on_failed": {"ignore_errors": data.get("ignored")}}
+        keywords: Data = {"playbook_on_task_start": {"is_conditional": False}, "runner_on_failed": {"ignore_errors": data.get("ignored")}}
         callback._current_task_result = arguments[0] if "result" in data else None
 
         if data.get("has_diff") and data["result"].get("diff"):
