@@ -9,7 +9,7 @@ use crate::program::{Step, StepId};
 use indexmap::IndexMap;
 use quorate_playbook::settings::Settings;
 use quorate_value::{Dict, JsonStyle, Value, dict, source_of, str_of};
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
@@ -85,8 +85,6 @@ fn utc_now() -> String {
 #[derive(Default)]
 pub struct JsonCallback {
     plays: Vec<(Dict, Vec<JsonTask>)>,
-    /// The places of the current play's tasks that have no result yet.
-    unanswered: HashMap<StepId, VecDeque<usize>>,
 }
 
 struct JsonTask {
@@ -100,13 +98,7 @@ struct JsonTask {
 impl JsonCallback {
     fn result(&mut self, step: &Step, outcome: &ReportedResult) {
         let Some((_, tasks)) = self.plays.last_mut() else { return };
-        // With the strategy `free`, a task begins once for each host.
-        let unanswered = self.unanswered.get_mut(&step.id).and_then(VecDeque::pop_front);
-        let Some(at) = unanswered.or_else(|| tasks.iter().rposition(|task| task.step == step.id)) else {
-            return;
-        };
-        let task = &mut tasks[at];
-
+        let Some(task) = tasks.iter_mut().rev().find(|task| task.step == step.id) else { return };
         let mut result = without_internal_keys(&outcome.result);
         let censored = outcome.result.get("_ansible_no_log").is_some_and(Value::is_truthy);
         result.insert("_ansible_no_log", censored);
@@ -181,14 +173,12 @@ impl EventSink for JsonCallback {
                     "id" => format!("play-{}", self.plays.len() + 1),
                 };
                 self.plays.push((play, Vec::new()));
-                self.unanswered.clear();
             }
             Event::TaskStarted { step, title, .. } => {
                 if let Some((_, tasks)) = self.plays.last_mut() {
                     let about = dict! {
                         "name" => title.as_str(), "path" => task_position(step), "id" => format!("task-{}", tasks.len() + 1),
                     };
-                    self.unanswered.entry(step.id).or_default().push_back(tasks.len());
                     tasks.push(JsonTask {
                         step: step.id,
                         about,
