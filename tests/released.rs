@@ -264,3 +264,19 @@ const _: () = {
     { use quorate::settings::{IniError, InvalidValue, KEYS, PatternMismatch, SettingKey, SettingSource, SettingType, Settings, SettingsError, parse_ini}; }
     { use quorate::settings::release::{ChangeRow, KEY, Release, VARIABLE}; }
 };
+
+/// Calls of 0.5.0 whose types have moved to other crates. It is enough that they compile.
+const _: () = {
+    use quorate::connect::{Pool, fleet};
+    use quorate_etcd::observation::EndpointProbe;
+    use quorate_etcd::{ClusterSpec, Observation};
+    use std::sync::Arc;
+
+    let _ = |pool: &Pool, lead: &Arc<fleet::Lead>| -> Option<fleet::FleetState> {
+        pool.led_by(Arc::clone(lead));
+        Some(pool.fleet()?.fleet_state())
+    };
+    let _ = |spec: &ClusterSpec, probes: &[EndpointProbe]| {
+        Observation::assemble(spec, probes, &[].into(), std::time::Instant::now())
+    };
+};

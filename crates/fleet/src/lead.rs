@@ -122,6 +122,10 @@ enum Holder {
 }
 
 impl FleetLead for Lead {
+    fn fleet_state(&self) -> FleetState {
+        Lead::fleet_state(self)
+    }
+
     fn link<'a>(
         &'a self,
         pool: &'a Pool,
@@ -276,7 +280,7 @@ impl Lead {
 
     /// The current state of the fleet.
     pub fn fleet_state(&self) -> FleetState {
-        FleetState::of(&self.seen.borrow())
+        super::state_of(&self.seen.borrow())
     }
 
     /// Gives up the lead, so that the workers release the hosts.

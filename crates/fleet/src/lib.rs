@@ -25,7 +25,7 @@ mod relay;
 mod worker;
 
 pub use lead::Lead;
-pub use quorate_connect::WorkerOutcome;
+pub use quorate_connect::{FleetState, LeadEntry, WorkerEntry, WorkerOutcome};
 pub use worker::{JoinOptions, work};
 
 use claim::Assignments;
@@ -98,34 +98,6 @@ impl FleetAddress {
     }
 }
 
-/// The etcd entry of a worker.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct WorkerEntry {
-    /// The name that is shown to users.
-    pub name: String,
-    /// The `host:port` at which the leader reaches it; `None` for the leader itself, which needs no connection.
-    pub address: Option<String>,
-    /// Its public key.
-    pub key: String,
-    /// Its capacity in relation to the other workers.
-    pub carries: u32,
-    /// The hash of the helper that it copies to hosts.
-    pub helper: String,
-}
-
-/// The etcd entry of the leader.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct LeadEntry {
-    /// The name that is shown to users.
-    pub name: String,
-    /// The ID of its run.
-    pub run: String,
-    /// Its public key.
-    pub key: String,
-    /// The hash of its helper; workers with another helper get no hosts.
-    pub helper: String,
-}
-
 fn parse_entry<T: for<'a> Deserialize<'a>>(value: &[u8]) -> Option<T> {
     serde_json::from_slice(value).ok()
 }
@@ -157,52 +129,38 @@ pub fn own_name() -> String {
     format!("{host}-{}", std::process::id())
 }
 
-/// The state of a fleet at one moment.
-pub struct FleetState {
-    /// The leader, if there is one.
-    pub lead: Option<LeadEntry>,
-    /// The workers by ID.
-    pub workers: Vec<(String, WorkerEntry)>,
-    /// The hosts that the leader's run needs, each with the ID of the worker that has it.
-    pub hosts: Vec<(String, Option<String>)>,
-    /// The IDs of the workers that the leader cannot reach.
-    pub shunned: Vec<String>,
+fn state_of(seen: &MirroredKeys) -> FleetState {
+    let lead = seen.keys.get("lead").and_then(|kv| parse_entry::<LeadEntry>(&kv.value));
+    let workers = seen
+        .below("workers/")
+        .filter_map(|(id, kv)| Some((id.to_owned(), parse_entry::<WorkerEntry>(&kv.value)?)))
+        .collect();
+    let run = lead.as_ref().map(|lead| lead.run.clone()).unwrap_or_default();
+    let held = |host: &str| {
+        let kv = seen.keys.get(&format!("runs/{run}/hosts/{host}"))?;
+        Some(String::from_utf8_lossy(&kv.value).into_owned())
+    };
+    let below = |what: &str| {
+        let names: Vec<String> =
+            seen.below(&format!("runs/{run}/{what}/")).map(|(name, _)| name.to_owned()).collect();
+        names
+    };
+    let hosts = below("wanted").into_iter().map(|host| (host.clone(), held(&host))).collect();
+    FleetState { lead, workers, hosts, shunned: below("shunned") }
 }
 
-impl FleetState {
-    fn of(seen: &MirroredKeys) -> Self {
-        let lead = seen.keys.get("lead").and_then(|kv| parse_entry::<LeadEntry>(&kv.value));
-        let workers = seen
-            .below("workers/")
-            .filter_map(|(id, kv)| Some((id.to_owned(), parse_entry::<WorkerEntry>(&kv.value)?)))
-            .collect();
-        let run = lead.as_ref().map(|lead| lead.run.clone()).unwrap_or_default();
-        let held = |host: &str| {
-            let kv = seen.keys.get(&format!("runs/{run}/hosts/{host}"))?;
-            Some(String::from_utf8_lossy(&kv.value).into_owned())
-        };
-        let below = |what: &str| {
-            let names: Vec<String> =
-                seen.below(&format!("runs/{run}/{what}/")).map(|(name, _)| name.to_owned()).collect();
-            names
-        };
-        let hosts = below("wanted").into_iter().map(|host| (host.clone(), held(&host))).collect();
-        FleetState { lead, workers, hosts, shunned: below("shunned") }
-    }
-
-    /// The workers and hosts from which workers compute their claims. Workers that the leader cannot reach, and those
-    /// with another helper, are left out.
-    fn assignments(&self) -> Assignments {
-        let helper = self.lead.as_ref().map(|lead| lead.helper.as_str());
-        let usable = self
-            .workers
-            .iter()
-            .filter(|(id, worker)| !self.shunned.contains(id) && Some(worker.helper.as_str()) == helper);
-        Assignments {
-            workers: usable.map(|(id, worker)| (id.clone(), worker.carries)).collect(),
-            wanted: self.hosts.iter().map(|(host, _)| host.clone()).collect(),
-            held: self.hosts.iter().filter_map(|(host, by)| Some((host.clone(), by.clone()?))).collect(),
-        }
+/// The workers and hosts from which workers compute their claims. Workers that the leader cannot reach, and those
+/// with another helper, are left out.
+fn assignments(state: &FleetState) -> Assignments {
+    let helper = state.lead.as_ref().map(|lead| lead.helper.as_str());
+    let usable = state
+        .workers
+        .iter()
+        .filter(|(id, worker)| !state.shunned.contains(id) && Some(worker.helper.as_str()) == helper);
+    Assignments {
+        workers: usable.map(|(id, worker)| (id.clone(), worker.carries)).collect(),
+        wanted: state.hosts.iter().map(|(host, _)| host.clone()).collect(),
+        held: state.hosts.iter().filter_map(|(host, by)| Some((host.clone(), by.clone()?))).collect(),
     }
 }
 
@@ -210,7 +168,7 @@ impl FleetState {
 pub async fn read_state(meeting: &FleetAddress) -> Result<FleetState, FleetError> {
     let mirror = meeting.mirror().await?;
     let seen = mirror.receiver().borrow().clone();
-    Ok(FleetState::of(&seen))
+    Ok(state_of(&seen))
 }
 
 /// Writes to the fleet's etcd cluster. If a member does not answer, the next attempt uses another one.
@@ -287,8 +245,8 @@ async fn claim_hosts(
 ) {
     loop {
         let now = seen.borrow_and_update().clone();
-        let picture = FleetState::of(&now);
-        let assignments = picture.assignments();
+        let picture = state_of(&now);
+        let assignments = assignments(&picture);
         let run = picture.lead.map(|lead| lead.run).unwrap_or_default();
         let to_claim = assignments.to_claim(&me);
         let mut failed = false;

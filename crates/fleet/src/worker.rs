@@ -121,7 +121,7 @@ async fn work_for_one_lease(
                 if changed.is_err() {
                     break;
                 }
-                let picture = FleetState::of(&seen.borrow_and_update());
+                let picture = super::state_of(&seen.borrow_and_update());
                 let count = picture.hosts.iter().filter(|(_, by)| by.as_ref() == Some(&id)).count();
                 pool.expect(count);
                 if count != last_count {

@@ -286,7 +286,28 @@ pub struct Observation {
     pub cuts: Vec<(MemberId, MemberId)>,
 }
 
+/// The answers of one endpoint, which the crate that asks members defines.
+pub trait Probe: Sized {
+    /// What [`Observation::assemble`] returns.
+    fn assemble(
+        spec: &crate::spec::ClusterSpec,
+        probes: &[Self],
+        extra: &std::collections::BTreeMap<MemberId, Self>,
+        taken: Instant,
+    ) -> Observation;
+}
+
 impl Observation {
+    /// Adds up the answers of the members in `spec`, in their order, and of `extra` ones.
+    pub fn assemble<P: Probe>(
+        spec: &crate::spec::ClusterSpec,
+        probes: &[P],
+        extra: &std::collections::BTreeMap<MemberId, P>,
+        taken: Instant,
+    ) -> Self {
+        P::assemble(spec, probes, extra, taken)
+    }
+
     /// Whether any member has answered over gRPC.
     pub fn has_answer(&self) -> bool {
         self.members.iter().any(|member| member.status.is_some() || member.via.is_some())

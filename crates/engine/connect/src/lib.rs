@@ -22,7 +22,7 @@ mod ssh;
 pub mod ssh_config;
 
 pub use bootstrap::quote;
-pub use lead::{FleetLead, WorkerOutcome};
+pub use lead::{FleetLead, FleetState, LeadEntry, WorkerEntry, WorkerOutcome};
 pub use link::{Blob, BlobSource, IN_MEMORY, JobError, Link, OnDisk, Tunnel, TunnelStream};
 pub use process::Channel;
 
@@ -403,7 +403,7 @@ impl Pool {
     }
 
     /// Reaches the hosts through a fleet from now on.
-    pub fn led_by(&self, lead: Arc<dyn FleetLead>) {
+    pub fn led_by(&self, lead: Arc<impl FleetLead + 'static>) {
         self.fleet.set(lead).ok();
     }
 

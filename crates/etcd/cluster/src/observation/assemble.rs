@@ -12,6 +12,17 @@ use crate::error::{Answer, EtcdError};
 use crate::id::MemberId;
 use crate::observe::ClusterSpec;
 
+impl super::Probe for EndpointProbe {
+    fn assemble(
+        spec: &ClusterSpec,
+        probes: &[Self],
+        extra: &BTreeMap<MemberId, Self>,
+        taken: Instant,
+    ) -> Observation {
+        assemble(spec, probes, extra, taken)
+    }
+}
+
 /// Assembles an observation. `probes` has the same order as `spec.members`. `extra` has members outside the
 /// inventory, and members that were queried at the client URL of the member list because the inventory's URL did
 /// not answer.
