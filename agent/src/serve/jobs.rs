@@ -238,7 +238,7 @@ impl Shared {
         let success = !bad("failed") && !bad("_skipped_after");
 
         // Before the result, so that the controller knows it when it chooses the helper for the next task.
-        let is_outdated = self.has_session_changed();
+        let is_outdated = !bad("_skipped_after") && self.has_session_changed();
         if is_outdated {
             self.replies.send(&Reply::SessionOutdated);
         }

@@ -39,7 +39,7 @@ impl FactCache {
     /// The cached facts of a host. `None` if there are none, or if they have expired.
     pub(super) fn load(&self, host: &str) -> Result<Option<Dict>, String> {
         let stored = match self {
-            Self::Files(files) => files.load(host),
+            Self::Files(files) => files.load(host)?,
             Self::Plugin(plugin) => plugin.load(host)?,
         };
         Ok(stored.as_ref().and_then(Value::as_dict).map(with_secrets_marked))

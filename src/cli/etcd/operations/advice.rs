@@ -27,8 +27,9 @@ fn job(command: &str, cluster: &str) -> Option<String> {
     let words = quorate_system::shlex::split(command).ok()?;
     let name = words.get(1)?;
     if name == "status" || name == "doctor" {
+        let limit = words.iter().skip_while(|word| *word != "-l").nth(1);
         return (words.len() == 2 || words[2].starts_with('-'))
-            .then(|| described("etcd-check.yml", &[], &[]));
+            .then(|| described("etcd-check.yml", limit.cloned().as_slice(), &[]));
     }
 
     let operation = OPERATIONS.iter().find(|operation| operation.name == name)?;
@@ -89,6 +90,7 @@ mod tests {
             ),
             ("quorate renew --ca", "@cert with the variables etcd_cert=ca"),
             ("`quorate doctor` finds it", "`@check` finds it"),
+            ("quorate status -l a", "@check with the limit a"),
             ("quorate undo /a --from x; quorate ", "quorate undo /a --from x; quorate "),
         ] {
             assert_eq!(super::for_a_job(text, "shop"), job.replace('@', "the playbook quorate.etcd.etcd_"));

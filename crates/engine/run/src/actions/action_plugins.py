@@ -21,7 +21,7 @@ from ansible.plugins import loader
 from ansible.plugins.action import ActionBase
 from ansible.template import Templar
 from ansible.utils.display import Display
-from values import Trusted, find_collections, from_wire, marked, to_line, to_wire, trust
+from values import Trusted, find_collections, from_wire, marked, own_pipes, to_line, to_wire, trust
 
 Entries = dict[str, Any]
 
@@ -31,7 +31,7 @@ IN_PYTHON = ("assemble", "copy", "patch", "synchronize", "unarchive", "uri")
 # The exit status of a child that has sent its last line. It is not 0, with which a plug-in may exit by itself.
 ANSWERED = 77
 
-incoming, outgoing = os.fdopen(os.dup(0), encoding="utf-8"), os.fdopen(os.dup(1), "w", encoding="utf-8")
+incoming, outgoing = own_pipes()
 
 
 def say(message: Entries) -> None:
@@ -241,9 +241,6 @@ def serve(asked: Entries) -> None:
 
 
 def main() -> None:
-    # programs that plug-ins start must neither read the requests nor write between the answers
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.dup2(2, 1)
     # ansible-core deletes its temporary folder at a normal exit
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     for name, method in vars(OnHost).items():

@@ -49,14 +49,25 @@ impl Files {
         self.dir.join(format!("{}{schema}{}", self.prefix, host.replace('/', "_")))
     }
 
-    pub(super) fn load(&self, host: &str) -> Option<Value> {
+    pub(super) fn load(&self, host: &str) -> Result<Option<Value>, String> {
         let path = self.file(host);
-        let age = path.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
+        let failed = |why: &dyn std::fmt::Display| {
+            format!("cannot read the cached facts in {}: {why}", path.display())
+        };
+        let age = match path.metadata().and_then(|file| file.modified()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            written => written.map_err(|error| failed(&error))?.elapsed().unwrap_or_default(),
+        };
         if self.timeout.is_some_and(|limit| age >= limit) {
-            return None;
+            return Ok(None);
         }
 
-        let outer = from_json_str(&std::fs::read_to_string(path).ok()?).ok()?;
+        let text = std::fs::read_to_string(&path).map_err(|error| failed(&error))?;
+        self.parse(&text).map(Some).ok_or_else(|| failed(&"the file is damaged. Gather the facts again"))
+    }
+
+    fn parse(&self, text: &str) -> Option<Value> {
+        let outer = from_json_str(text).ok()?;
         if self.is_plain {
             return Some(outer);
         }
@@ -184,5 +195,14 @@ mod tests {
             let claim = &again.get("claims").and_then(Value::as_list).unwrap()[0];
             assert!(!claim.get("value").and_then(Value::as_text).unwrap().is_trusted());
         }
+    }
+
+    #[test]
+    fn damaged_file_is_an_error_and_a_missing_one_is_none() {
+        let folder = tempfile::tempdir().unwrap();
+        let files = Files { dir: folder.path().into(), prefix: String::new(), timeout: None, is_plain: true };
+        assert_eq!(files.load("a"), Ok(None));
+        std::fs::write(files.file("a"), "{\"cut").unwrap();
+        assert!(files.load("a").unwrap_err().contains("damaged"));
     }
 }
