@@ -240,7 +240,6 @@ fn only_the_data_of_the_removed_member_is_purged() {
     etcd_gone_target: c-9
     etcd_gone_data: \"{{ playbook_dir }}/data/etcd\"
     etcd_gone_targets: \"{{ playbook_dir }}/targets\"
-    etcd_gone_put_aside: \"{{ etcd_put_aside }}\"
     etcd_gone_process: { runtime: docker, name: etcd }
     etcd_gone_operator: \"{{ etcd_operator }}\"
     etcd_gone_endpoint: http://127.0.0.1:7

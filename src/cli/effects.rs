@@ -52,7 +52,7 @@ impl Effects {
         match module {
             "copy" | "template" | "file" | "lineinfile" | "blockinfile" | "ini_file" | "get_url"
             | "assemble" | "unarchive" | "replace" | "openssl_privatekey" | "x509_certificate"
-            | "openssl_csr" | "command" | "shell" => {
+            | "openssl_csr" | "command" | "shell" | "etcd_volume" => {
                 self.add_file(text(&["dest", "path", "creates", "removes"]));
             }
             // the name has the time in it

@@ -51,6 +51,7 @@ etcd_debs: []               # package files on the controller, for hosts whose r
 
 # ── Paths and addresses ─────────────────────────────────────────────────────────────────────────────────────
 etcd_data: /data/etcd       # data directory; best on a separate disk, mounted here or at a parent folder
+etcd_wal: ""                # directory of the write-ahead log, for a unit; empty: in etcd_data
 etcd_metrics: http://127.0.0.1:2381  # metrics and health, without TLS; the only address that answers while a member waits for its peers
 etcd_targets: /etc/prometheus/targets/etcd  # folder on the hosts of group infra for Prometheus's targets (file_sd), one file for each member
 pki_dir: "{{ inventory_dir }}/files/pki"    # folder on the controller for the CA, keys and certificates (role pki)

@@ -197,6 +197,10 @@ argument_specs:
         type: path
         default: /data/etcd
         description: Data directory of the member.
+      etcd_wal:
+        type: str
+        default: ""
+        description: "Directory of the write-ahead log (`wal-dir`) of a member in a unit. Empty: in etcd_data. Only a new member can get another one."
       etcd_metrics:
         type: str
         default: http://127.0.0.1:2381

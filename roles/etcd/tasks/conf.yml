@@ -70,3 +70,16 @@
   when: not etcd_adopted
 
 - ansible.builtin.import_tasks: joined.yml
+
+# etcd would take the log of a former member, and cannot create one in a mount point.
+- name: Write the empty log with which the member joins
+  etcd_volume:
+    action: join
+    data: "{{ etcd_data }}"
+    process: "{{ etcd_process }}"
+    member: "{{ etcd_entry.id }}"
+    cluster: "{{ etcd_known.cluster_id }}"
+    log: "{{ etcd_wal }}"
+  when:
+    - etcd_wal != '' and not etcd_adopted
+    - "'joining' in etcd_do.conf.id_files"

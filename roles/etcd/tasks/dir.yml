@@ -26,6 +26,13 @@
     mode: "0700"
   when: etcd_do.dir.creates and etcd_seen.process.lacks_volume | default('', true) == ''
 
+# etcd prepares its first log beside that directory. A parent that exists stays as it is.
+- name: Create the parent of the directory for the log
+  ansible.builtin.command:
+    argv: [install, -d, -m, "0700", -o, "{{ etcd_owner }}", -g, "{{ etcd_group }}", "{{ etcd_wal | dirname }}"]
+    creates: "{{ etcd_wal | dirname }}"
+  when: etcd_wal != '' and not etcd_adopted
+
 # Before a member is announced or started: it would end at once, with the reason only in its log.
 - name: Find directories above the data that are closed to etcd's user
   etcd_host_facts:

@@ -70,8 +70,11 @@
       when: etcd_do.purge.waits and not ansible_check_mode
 
     - name: Move the data aside
-      ansible.builtin.command:
-        argv: [sh, -c, "{{ etcd_put_aside }}", sh, "{{ etcd_data }}", "{{ etcd_purged_as }}"]
+      etcd_volume:
+        action: empty
+        data: "{{ etcd_data }}"
+        process: "{{ etcd_process }}"
+        log: "{{ etcd_seen.process.wal | default(etcd_wal, true) }}"    # a container is gone by now
         removes: "{{ etcd_data if etcd_beside == etcd_data else etcd_data ~ '/member' }}"
       register: etcd_moved
 

@@ -18,13 +18,14 @@
 - ansible.builtin.import_tasks: joined.yml
 
 - name: Write the empty log with which the member joins
-  etcd_log:
+  etcd_volume:
+    action: join
     data: "{{ etcd_data }}"
-    state: joining
+    process: "{{ etcd_process }}"
     member: "{{ etcd_entry.id }}"
     cluster: "{{ etcd_known.cluster_id }}"
   when:
-    - etcd_keeps_unit or (etcd_seen.process.compose | default('', true) != '' and etcd_seen.process.wal == '')
+    - etcd_keeps_unit or etcd_seen.process.compose | default('', true) != '' or etcd_seen.process.wal | default('', true) != ''
     - etcd_seen.process.lacks_volume | default('', true) == ''
 
 - ansible.builtin.import_tasks: wake.yml

@@ -105,36 +105,9 @@ etcd_new: "{{ etcd_setup.founds }}"    # the run creates a cluster, and does not
 # Old data is moved beside the data directory, with a suffix. A mount point (or a symlink to one) cannot be renamed: there, old data
 # is moved to the folder `.aside` inside.
 etcd_beside: "{{ etcd_on_host.aside | default('', true) or etcd_data }}"
-etcd_purged_as: "purged-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
-# Moves the data aside. Arguments: the data directory, and the suffix for its name. Files of others stay where they are.
-etcd_put_aside: |
-  set -e
-  is_own() {
-    case ${1##*/} in member | member.damaged-* | member.salvage-* | member.joining* | fixtures | .restored | .moving) return 0 ;; esac
-    set -- "$1"/*.wal; [ -e "$1" ]    # a wal-dir
-  }
-  to=
-  for entry in "$1"/* "$1"/.[!.]*; do [ ! -e "$entry" ] || is_own "$entry" || to=$1.$2; done
-  if mountpoint -q "$1" 2>/dev/null || [ -L "$1" ]; then
-    to=$1/.aside/${1##*/}.$2
-    mkdir -p "$1/.aside"; chmod 0700 "$1/.aside"
-  fi
-  [ -n "$to" ] || exec mv -T "$1" "$1.$2"
-  mkdir -p "$to"; chmod 0700 "$to"
-  for entry in "$1"/* "$1"/.[!.]*; do
-    if [ -e "$entry" ] && is_own "$entry"; then mv "$entry" "$to/"; fi
-  done
-etcd_spares_strangers: true    # tells this role from copies of earlier releases, which move the whole directory
-# Moves restored data into place. Arguments: the data directory, and etcd_beside. The directory `member` is moved last: once it
-# exists, the step is complete.
-etcd_put_in_place: |
-  set -e
-  [ -d "$2.restored/member" ]
-  if [ ! -e "$1" ]; then
-    mv -T "$2.restored" "$1"
-  else
-    cp -p "$2.restored/.restored" "$1/.restored"; mv -T "$2.restored/member" "$1/member"; rm -rf "$2.restored"
-  fi
+# These tell this role from copies of earlier releases, which move the whole directory, and leave a log in wal-dir behind.
+etcd_spares_strangers: true
+etcd_moves_log: true
 
 # ── The member's process ────────────────────────────────────────────────────────────────────────────────────
 etcd_runner: "{{ lookup('quorate.etcd', 'runtime') }}"    # what tasks have to know about etcd_runtime

@@ -43,8 +43,10 @@
       failed_when: false
 
     - name: Move the data aside
-      ansible.builtin.command:
-        argv: [sh, -c, "{{ etcd_gone_put_aside }}", sh, "{{ etcd_gone_data }}", "purged-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"]
+      etcd_volume:
+        action: empty
+        data: "{{ etcd_gone_data }}"
+        process: "{{ etcd_gone_process }}"
         removes: "{{ etcd_gone_data }}/member"
 
     - ansible.builtin.import_role:

@@ -511,6 +511,14 @@ fn commands(call: &PlannedCall, item: &PlanItem) -> Result<Vec<String>, NotScrip
             }
         }
         "etcd_service" => out.extend(member_process(&call.args, &args)?),
+        "etcd_volume"
+            if args.need(&["action"])? == "empty" && args.text(&["log"]).is_none_or(|log| log.is_empty()) =>
+        {
+            let data = path_of(&args.need(&["data"])?);
+            out.push(format!(
+                "{{ to={data}.purged-$(date -u +%Y%m%dT%H%M%SZ); [ ! -e {data}/member ] || {{ mkdir -m 700 \"$to\" && mv {data}/member \"$to\"; }}; }}"
+            ));
+        }
         "package" | "apt" | "dnf" | "yum" => {
             let names = args.list(&["name", "pkg", "package"]);
             let names = names.iter().map(|name| name_of(name)).collect::<Result<Vec<_>, _>>()?.join(" ");

@@ -418,7 +418,9 @@ impl Forecast {
                 inner.created.entry("*".into()).or_default().extend(path.clone());
                 inner.planned.entry("localhost".into()).or_default().recreated.extend(path);
             }
-            for call in calls.iter().filter(|call| matches!(short_name(&call.module), "command" | "shell")) {
+            for call in
+                calls.iter().filter(|call| matches!(short_name(&call.module), "command" | "shell" | VOLUME))
+            {
                 let at = call.delegated.as_deref().unwrap_or(host).to_owned();
                 let mut texts = Vec::new();
                 call.args.values().for_each(|value| texts_of(value, &mut texts));
@@ -555,7 +557,7 @@ impl Forecast {
                 "stat" if planned.is_removed(path) => true,
                 _ => planned.written.contains_key(path),
             };
-            if matches!(name, "command" | "shell") {
+            if matches!(short_name(&call.module), "command" | "shell" | VOLUME) {
                 // The command was skipped because of `creates` or `removes`, and an earlier command may change whether
                 // that file exists.
                 let conditions = ["creates", "removes"].iter().filter_map(|name| call.args.get(name));
@@ -739,6 +741,9 @@ impl PlannedState {
     }
 }
 
+/// The module that moves the data of a member. Like a command, it changes the paths that it names.
+const VOLUME: &str = "quorate.etcd.etcd_volume";
+
 /// Paths and units that a module removes or stops.
 fn removed_by(module: &str, args: &Dict) -> Vec<String> {
     let text = |name: &str| args.get(name).filter(|value| !value.is_null()).map(str_of);
@@ -748,7 +753,7 @@ fn removed_by(module: &str, args: &Dict) -> Vec<String> {
             ["path", "dest", "name"].iter().filter_map(|name| text(name)).take(1).collect()
         }
         // with `removes`, the command runs only if this file exists, so it is expected to remove the file
-        "command" | "shell" => text("removes").into_iter().collect(),
+        "command" | "shell" | VOLUME => text("removes").into_iter().collect(),
         _ => {
             let Some(unit) = unit_of(module, args) else { return Vec::new() };
             let name = unit.trim_start_matches("unit ").to_owned();

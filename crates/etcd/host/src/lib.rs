@@ -31,8 +31,8 @@ pub use site::Site;
 /// The name under which the helper takes a [`Question`]. It is no module for playbooks.
 pub const EXAMINER: &str = "quorate.etcd.examiner";
 
-/// The same for changes to the volume of a pod.
-pub const VOLUME: &str = "quorate.etcd.volume";
+/// The module that changes the volume of a pod.
+pub const VOLUME: &str = "etcd_volume";
 /// The variable of a stand-in pod with the mount points of its member's volumes, the one with the data first.
 pub const VOLUMES: &str = "QUORATE_VOLUMES";
 

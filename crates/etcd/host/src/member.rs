@@ -376,7 +376,7 @@ pub struct NextStart {
     pub force_new_cluster: Option<String>,
     /// `quota-backend-bytes`, if it is set.
     pub quota: Option<u64>,
-    /// Its peer URL, if its certificates exist, and it would have all its data in the directory of the inventory.
+    /// Its peer URL, if its certificates exist, and it would have its store in the directory of the inventory.
     pub peer: Option<String>,
     /// The URLs at which it would listen, and those that it would publish.
     pub urls: Vec<String>,
@@ -388,6 +388,8 @@ pub struct NextStart {
     pub certificate_ends: Option<i64>,
     /// When the first of its files with CAs expires.
     pub ca_ends: Option<i64>,
+    /// It has `wal-dir`.
+    pub has_separate_log: bool,
     /// Its unit does not start when the host boots.
     pub is_disabled: bool,
     /// Its settings that only some releases read.

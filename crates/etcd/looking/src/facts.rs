@@ -230,7 +230,8 @@ async fn examine(
         answer?
     };
     // a copy of the roles of an earlier release cannot start a new member in a unit of others
-    if scope.lookup("etcd_operator").is_some() && scope.lookup("etcd_keeps_unit").is_none() {
+    let ability = if facts.next_start.has_separate_log { "etcd_moves_log" } else { "etcd_keeps_unit" };
+    if scope.lookup("etcd_operator").is_some() && scope.lookup(ability).is_none() {
         facts.next_start.peer = None;
     }
     Ok(match cluster.spec.members.iter().find(|it| it.host == host) {

@@ -5,8 +5,6 @@
 mod examiner;
 pub mod kubeadm;
 pub mod modules;
-mod volume;
 
 /// The modules that only the controller calls.
-pub const INTERNAL: &[(&str, &dyn quorate_module::Module)] =
-    &[(quorate_host::EXAMINER, &examiner::Examiner), (quorate_host::VOLUME, &volume::Volume)];
+pub const INTERNAL: &[(&str, &dyn quorate_module::Module)] = &[(quorate_host::EXAMINER, &examiner::Examiner)];

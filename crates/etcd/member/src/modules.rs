@@ -13,6 +13,7 @@ pub mod etcd_setting;
 pub mod etcd_survey;
 pub mod etcd_timer;
 pub mod etcd_trial;
+pub mod etcd_volume;
 
 pub const MODULES: &[&dyn quorate_module::Module] = &[
     &etcd_apiserver::EtcdApiserver,
@@ -28,4 +29,5 @@ pub const MODULES: &[&dyn quorate_module::Module] = &[
     &etcd_survey::EtcdSurvey,
     &etcd_timer::EtcdTimer,
     &etcd_trial::EtcdTrial,
+    &etcd_volume::EtcdVolume,
 ];

@@ -33,6 +33,7 @@ pub(crate) fn inventory_refusal(vars: &Vars<'_>) -> Result<String> {
         ports,
         peer_tls,
         listen,
+        separate_log,
         source,
         timeouts,
         limits,
@@ -181,6 +182,20 @@ fn peer_tls(vars: &Vars<'_>) -> Result<Option<String>> {
             "{host}: etcd_peer_tls differs from etcd_tls, but Quorate sets a member up with TLS on both ports or on \
              neither. Set it up yourself, and give it `etcd_keep: true`"
         )
+    }))
+}
+
+/// etcd replaces the directory of a new log with all that is in it.
+fn separate_log(vars: &Vars<'_>) -> Result<Option<String>> {
+    let log = vars.text("etcd_wal")?;
+    if log.is_empty() || vars.flag("etcd_keep")? {
+        return Ok(None);
+    }
+    let has_data = std::path::Path::new(&vars.text("etcd_data")?).starts_with(&log);
+    let is_plain = log.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
+    let is_valid = log.starts_with('/') && is_plain && !has_data && vars.is_unit()?;
+    Ok((!is_valid).then(|| {
+        format!("invalid etcd_wal `{log}`: expected a directory of its own, such as /fast/etcd/wal, and a member in a unit")
     }))
 }
 
@@ -386,10 +401,10 @@ pub(crate) fn restore_refusal(vars: &Vars<'_>) -> Result<String> {
             ),
             "Put it back, or create it as on the other members, with its certificates",
         )
-    } else if unit.contains("apart") || !process.wal.is_empty() {
+    } else if (unit.contains("apart") || !process.wal.is_empty()) && !vars.flag("etcd_moves_log")? {
         (
             "the member has its log in a separate directory, where the old log would stay".to_owned(),
-            "Remove wal-dir from its configuration for the restore",
+            "Update the roles: quorate init --update",
         )
     } else if vars.read::<Cluster>("etcd_before")?.member_at(&other).is_some() {
         (

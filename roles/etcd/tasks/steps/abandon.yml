@@ -18,6 +18,8 @@
     data: "{{ etcd_data }}"
 
 - name: Move the data of the old member aside
-  ansible.builtin.command:
-    argv: [sh, -c, "{{ etcd_put_aside }}", sh, "{{ etcd_data }}", "{{ etcd_purged_as }}"]
+  etcd_volume:
+    action: empty
+    data: "{{ etcd_data }}"
+    process: "{{ etcd_process }}"
     removes: "{{ etcd_data }}/member"

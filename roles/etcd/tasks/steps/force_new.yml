@@ -17,29 +17,11 @@
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
 
-- name: Find the log, which wal-dir or a link may put elsewhere
-  etcd_facts:
-    unit: "{{ etcd_process.name }}"
-    process: "{{ etcd_process }}"
-    data: "{{ etcd_data }}"
-  register: etcd_survivor
-  when: etcd_next['copy']
-
 - name: Back up the data
-  ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - |
-        set -e; mkdir -p "${2%/*}"; mkdir -m 0700 "$2"; chown --reference="$1" "$2"
-        cp -a --reflink=auto "$1/member" "$2/" || { rm -rf "$2"; exit 1; }
-        if [ -d "$3" ] && { [ -L "$1/member/wal" ] || [ ! "$3" -ef "$1/member/wal" ]; }; then
-          cp -a --reflink=auto "$3/." "$2/wal-dir" || { rm -rf "$2"; exit 1; }
-        fi
-      - sh
-      - "{{ etcd_data }}"
-      - "{{ etcd_beside }}.before-recovery-{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
-      - "{{ etcd_survivor.log_directory }}"
+  etcd_volume:
+    action: copy
+    data: "{{ etcd_data }}"
+    process: "{{ etcd_process }}"
   when: etcd_next['copy']
 
 - name: Give the only node of kubeadm its new address
@@ -53,7 +35,7 @@
   etcd_log:
     data: "{{ etcd_data }}"
     state: alone
-    peer: "{{ etcd_me.peer }}"
+    peer: "{{ etcd_me.peer if etcd_published | bool or etcd_hosts | length > 1 else omit }}"    # an only member that no host reaches keeps its URL
     unit: "{{ etcd_process.name }}"
     process: "{{ etcd_process }}"
 

@@ -14,7 +14,6 @@
     etcd_gone_not_purged: "{{ 'its etcd_prefix has left the inventory with it, so delete that folder yourself' if etcd_runner.is_process else item.not_purged }}"
     etcd_gone_target: "{{ item.target }}"
     etcd_gone_data: "{{ etcd_data }}"
-    etcd_gone_put_aside: "{{ etcd_put_aside }}"
     etcd_gone_process: { runtime: "{{ etcd_runtime }}", name: "{{ etcd_process.name }}" }
     etcd_gone_keep: "{{ etcd_keep | bool }}"
     etcd_gone_targets: "{{ etcd_targets }}"

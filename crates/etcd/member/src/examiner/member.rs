@@ -183,7 +183,7 @@ impl Presence {
             joined: read(&joined).parse().ok().filter(|_| is_recent),
             restored: restore_mark(&self.data),
             staged: restore_mark(Path::new(&format!("{beside}.restored"))),
-            is_unpacked: self.data.join(".moving/member/wal").is_dir(),
+            is_unpacked: [".moving/member/wal", ".moving/wal"].iter().any(|log| self.data.join(log).is_dir()),
             has_official_release: Path::new(&self.path(OFFICIAL_RELEASE)).exists(),
             pod: None,
             trusts: settings
@@ -427,8 +427,7 @@ fn next_start(settings: &StartSettings, data: &Path, prefix: &str) -> NextStart 
         .map(|(certificate, path)| (certificate.not_after, path))
         .min_by_key(|(end, _)| *end);
     let urls = quorate_settings::URLS.map(value).join(",");
-    let is_here = settings.path("data-dir").is_some_and(|path| data == Path::new(&path))
-        && settings.path("wal-dir").is_none();
+    let is_here = settings.path("data-dir").is_some_and(|path| data == Path::new(&path));
     let has_files = settings.certificates().iter().all(|path| Path::new(path).is_file());
     let cluster = value("initial-cluster");
     let cas = ["trusted-ca-file", "peer-trusted-ca-file"].into_iter().filter_map(|name| settings.path(name));
@@ -445,6 +444,7 @@ fn next_start(settings: &StartSettings, data: &Path, prefix: &str) -> NextStart 
         config_file: settings.config_file().map(|path| path.strip_prefix(prefix).unwrap_or(path).to_owned()),
         certificate_ends: first.as_ref().map(|(end, _)| *end),
         ca_ends: cas.filter_map(|path| last_end(Path::new(&path))).min(),
+        has_separate_log: settings.path("wal-dir").is_some(),
         is_disabled: settings.is_disabled,
         dated,
         dated_flags: settings.flag_names().into_iter().filter(|name| is_dated(name)).collect(),

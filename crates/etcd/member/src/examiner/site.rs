@@ -15,7 +15,7 @@ use std::path::Path;
 /// What etcd, the file system and the roles create in a data directory.
 const EXPECTED: [&str; 6] = ["member", "fixtures", ".restored", ".moving", ".aside", "lost+found"];
 /// How the names begin that a salvage or an interrupted join leaves there.
-const BESIDE_MEMBER: [&str; 3] = ["member.damaged-", "member.salvage-", "member.joining"];
+pub(crate) const BESIDE_MEMBER: [&str; 3] = ["member.damaged-", "member.salvage-", "member.joining"];
 
 /// What a member would have on a host.
 pub(crate) struct Wanted<'a> {

@@ -7,6 +7,7 @@ use crate::examiner::settings::StartSettings;
 use crate::examiner::view;
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::modules::etcd_trial::{Member, Wishes, as_value, next_start};
+use crate::modules::etcd_volume::{Places, id};
 use quorate_data::{patroni, revision, salvage, wal};
 use quorate_host::Runtime;
 use quorate_module::args::Args;
@@ -62,7 +63,7 @@ impl Module for EtcdLog {
             "restored" => return hide_patroni_keys(ctx, data, &database),
             "emptied" => return empty_patroni_settings(ctx, data, &database),
             "raised" => return raise_revision(ctx, data, &database, args.int("revision")),
-            "joining" => return write_empty_log(args, ctx, data, &member),
+            "joining" => return write_empty_log(args, ctx, &member),
             "read" if !database.exists() => return Ok(Outcome::ok().with("revision", 0_i64)),
             "read" => {
                 let found = revision::read(&database).map_err(|error| {
@@ -162,21 +163,15 @@ fn try_salvaged(args: &Args, ctx: &Ctx, member: &Path) -> std::io::Result<Option
     }
 }
 
-fn write_empty_log(args: &Args, ctx: &Ctx, data: &Path, member: &Path) -> Result<Outcome, Failure> {
-    if member.join("wal").exists() || ctx.check {
-        return Ok(Outcome::changed_if(!member.join("wal").exists()));
+fn write_empty_log(args: &Args, ctx: &Ctx, member: &Path) -> Result<Outcome, Failure> {
+    let places = Places::on_host(args, ctx);
+    if places.has_data() || ctx.check {
+        return Ok(Outcome::changed_if(!places.has_data()));
     }
-    let id = |name| {
-        u64::from_str_radix(args.str(name).unwrap_or_default(), 16)
-            .map_err(|_| Failure::new(format!("`{name}` must be a hexadecimal ID")))
-    };
-    let (own, cluster, new) = (id("member")?, id("cluster")?, member.with_extension("joining"));
-    // an interrupted run leaves the first one, and a start that has failed leaves the empty second one
-    let _removed = (std::fs::remove_dir_all(&new), std::fs::remove_dir(member.join("snap")));
-    salvage::fill(&new, data, || wal::rewrite::write_empty(&new.join("wal"), own, cluster))
-        .and_then(|()| std::fs::rename(&new, member))
-        .map_err(|error| Failure::new(format!("cannot create {}: {error}", member.display())))?;
-    Ok(Outcome::changed())
+    let join = || places.join(id(args, "member")?, id(args, "cluster")?);
+    join()
+        .map(Outcome::changed_if)
+        .map_err(|error| Failure::new(format!("cannot create {}: {error}", member.display())))
 }
 
 fn raise_revision(ctx: &Ctx, data: &Path, database: &Path, to: Option<i64>) -> Result<Outcome, Failure> {

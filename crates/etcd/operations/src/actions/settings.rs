@@ -165,7 +165,7 @@ const ROLE_KEYS: &[(&str, &str)] = &[
     ("pre-vote", "it is always on, so that a disconnected member does not force an election when it returns"),
     ("quota-backend-bytes", "use etcd_quota"),
     ("unsafe-no-fsync", "after a crash, a member could lose writes that it has confirmed"),
-    ("wal-dir", "the write-ahead log must be in etcd_data, where the playbooks expect it"),
+    ("wal-dir", "use etcd_wal"),
 ];
 
 /// The same for keys in `client-transport-security` and `peer-transport-security`.

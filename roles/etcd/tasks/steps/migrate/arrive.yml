@@ -1,8 +1,9 @@
 - name: Move the data to the data directory
-  ansible.builtin.command:
-    argv: [sh, -c, 'test -d member || mv .moving/member member && rm -rf .moving']
-    chdir: "{{ etcd_data }}"
-    removes: .moving
+  etcd_volume:
+    action: arrive
+    data: "{{ etcd_data }}"
+    process: "{{ etcd_process }}"
+    log: "{{ '' if etcd_adopted else etcd_wal }}"
 
 - ansible.builtin.import_tasks: ../start.yml
   vars:

@@ -26,10 +26,11 @@
 
 - ansible.builtin.import_tasks: ../../aside.yml
 
-# compressed, since etcd preallocates 64 MiB for each log file
 - name: Pack the data
-  ansible.builtin.command:
-    argv: [tar, -I, gzip -1, --dereference, --exclude=*.tmp, -C, "{{ etcd_data }}", -cf, "{{ etcd_beside }}.tar", member]
+  etcd_volume:
+    action: pack
+    data: "{{ etcd_data }}"
+    process: "{{ etcd_process }}"
 
 - name: Copy the archive to the controller
   ansible.builtin.fetch:

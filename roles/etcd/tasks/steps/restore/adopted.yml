@@ -1,19 +1,7 @@
 # A member that Quorate did not set up gets new data and nothing else. So it has to start with this data as it is configured.
-- name: Read the unit, and check where the log is
+- name: Look for the unit
   ansible.builtin.command:
-    argv:
-      - sh
-      - -c
-      - |
-        systemctl cat -- "$2" >/dev/null 2>&1 || echo missing
-        [ ! -e "$1/member/snap/db" ] || [ -d "$1/member/wal" ] || {
-          { systemctl cat -- "$2"; systemctl show -p ExecStart -p EnvironmentFiles -- "$2" | grep -oE '/[^ ;]+' | xargs -r -d '\n' grep -Ihs ''; } |
-            grep -qiE '^[^#]*wal.dir"?[=: ]+["'"'"']?/' && echo apart
-        }
-        true
-      - sh
-      - "{{ etcd_data }}"
-      - "{{ etcd_process.name }}"
+    argv: [sh, -c, 'systemctl cat -- "$1" >/dev/null 2>&1 || echo missing', sh, "{{ etcd_process.name }}"]
   register: etcd_unit_is
   changed_when: false
   check_mode: false

@@ -1,7 +1,7 @@
 //! A member of a StatefulSet, as the stand-in of its pod sees it. Only the controller starts and stops that pod.
 
 use super::runtime::{Change, Runner};
-use crate::volume::Places;
+use crate::modules::etcd_volume::Places;
 use quorate_module::{Ctx, Failure, Outcome};
 use quorate_system::process::Output;
 use quorate_value::{Dict, Value};
