@@ -50,7 +50,7 @@ argument_specs:
         type: list
         elements: str
         default: []
-        description: "IP addresses to listen on for clients. Empty: etcd_address and 127.0.0.1, or all IPv4 addresses if etcd_address is a name."
+        description: "IP addresses to listen on for clients, and whole URLs for further ports. Empty: etcd_address and 127.0.0.1, or all IPv4 addresses if etcd_address is a name."
       etcd_peer_listen:
         type: list
         elements: str

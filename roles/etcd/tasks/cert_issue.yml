@@ -25,6 +25,7 @@
         pki_leaf: etcd/root
         pki_cn: root
         pki_usage: [clientAuth]
+        pki_sans: "{{ etcd_client_sans }}"
       run_once: true
       delegate_to: localhost
       become: false
@@ -35,10 +36,10 @@
         tasks_from: leaf
       vars:
         pki_leaf: "etcd/{{ inventory_hostname }}"
-        pki_cn: "{{ etcd_me.name }}"
+        pki_cn: "{{ etcd_allowed_cns[0] if etcd_allowed_cns and etcd_me.name not in etcd_allowed_cns else etcd_me.name }}"
         pki_usage: [serverAuth, clientAuth]
         pki_needs: "{{ etcd_do.names.needed }}"
-        pki_sans: "{{ etcd_do.names.all }}"
+        pki_sans: "{{ etcd_do.names.all + etcd_peer_sans + etcd_client_sans }}"
       delegate_to: localhost
       become: false
 
@@ -61,6 +62,7 @@
         pki_leaf: "etcd/{{ inventory_hostname }}-client"
         pki_cn: "{{ etcd_do.etcdctl.name }}"
         pki_usage: [clientAuth]
+        pki_sans: "{{ etcd_client_sans }}"
         etcd_auth: "{{ not etcd_do.etcdctl.shares_name and hostvars[inventory_hostname].etcd_auth | default(false) }}"    # whether the name is checked
       delegate_to: localhost
       become: false
@@ -78,6 +80,7 @@
         pki_leaf: "etcd/{{ etcd_admin }}-client"
         pki_cn: root
         pki_usage: [clientAuth]
+        pki_sans: "{{ etcd_client_sans }}"
       loop: "{{ etcd_own_admins }}"
       loop_control:
         loop_var: etcd_admin

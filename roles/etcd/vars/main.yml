@@ -144,6 +144,11 @@ etcd_process:
 etcd_ctl_image: "{{ lookup('quorate.etcd', 'ctl_image') }}"
 etcd_image_of_most: "{{ lookup('quorate.etcd', 'image_of_most') }}"
 
+# What the members demand of certificates: common names of peers, and one host name for each port.
+etcd_allowed_cns: "{{ etcd_extra_config['peer-transport-security']['allowed-cn'] | default([], true) }}"
+etcd_peer_sans: "{{ (etcd_extra_config['peer-transport-security']['allowed-hostname'] | default([], true))[:1] | map('regex_replace', '^', 'DNS:') | list }}"
+etcd_client_sans: "{{ (etcd_extra_config['client-transport-security']['allowed-hostname'] | default([], true))[:1] | map('regex_replace', '^', 'DNS:') | list }}"
+
 # ── Its configuration ───────────────────────────────────────────────────────────────────────────────────────
 etcd_listed: "{{ lookup('quorate.etcd', 'listed') }}"    # initial-cluster for a member that joins
 etcd_corruption_checks: "{{ lookup('quorate.etcd', 'corruption_checks') }}"

@@ -1,6 +1,6 @@
 //! The certificates of a member: their names, the files to copy, and whether the host would accept them.
 
-use crate::cluster::{is_any, is_ip};
+use crate::cluster::{is_any, is_ip, listeners};
 use crate::reports::{Loop, Paths, Stat};
 use crate::vars::{Result, Vars, unique};
 use quorate_host::Site;
@@ -25,7 +25,8 @@ pub(crate) fn names(vars: &Vars<'_>) -> Result<Names> {
     let mut all = addresses.clone();
     all.extend(["IP:127.0.0.1".into(), "DNS:localhost".into(), format!("DNS:{}", me.name)]);
     all.extend((!is_ip(&host)).then(|| format!("DNS:{host}")));
-    let listens = unique([vars.texts("etcd_listen")?, vars.texts("etcd_peer_listen")?].concat());
+    let listens =
+        unique([listeners(vars, "etcd_listen")?.1, listeners(vars, "etcd_peer_listen")?.1].concat());
     all.extend(
         listens
             .iter()

@@ -201,7 +201,7 @@ fn separate_log(vars: &Vars<'_>) -> Result<Option<String>> {
 
 fn listen(vars: &Vars<'_>) -> Result<Option<String>> {
     for name in ["etcd_listen", "etcd_peer_listen"] {
-        let all = vars.texts(name)?;
+        let (_, all) = crate::cluster::listeners(vars, name)?;
         if all.iter().any(|it| it.parse::<IpAddr>().is_err() || is_any(it) && all.len() > 1) {
             return Ok(Some(format!(
                 "invalid etcd_listen or etcd_peer_listen {}: expected a list of IP addresses, such as ['10.10.10.10', \

@@ -136,14 +136,14 @@ pub(crate) fn patroni_members(vars: &Vars<'_>) -> Result<Map<String, Json>> {
 pub(crate) fn listen_urls(vars: &Vars<'_>) -> Result<Listen> {
     let (has_tls, me) = (vars.flag("etcd_tls")?, vars.me()?);
     let urls = |address: &str, given: &str, port: &str, local: Option<&str>| -> Result<Vec<String>> {
-        let (mut addresses, port) = (vars.texts(given)?, vars.text(port)?);
+        let ((whole, mut addresses), port) = (listeners(vars, given)?, vars.text(port)?);
         // beside an address for all interfaces, the port of any other one would be in use
         let is_open = addresses.iter().any(|it| is_any(it) || Some(it.as_str()) == local);
         if addresses.is_empty() {
             addresses.push(if is_ip(address) { address } else { "0.0.0.0" }.to_owned());
         }
         addresses.extend(local.filter(|_| !is_open && !is_any(&addresses[0])).map(str::to_owned));
-        Ok(addresses.iter().map(|it| url(has_tls, it, &port)).collect())
+        Ok(addresses.iter().map(|it| url(has_tls, it, &port)).chain(whole).collect())
     };
     // plain processes may share a machine
     let local = (!vars.is_process()?).then_some("127.0.0.1");
@@ -151,6 +151,14 @@ pub(crate) fn listen_urls(vars: &Vars<'_>) -> Result<Listen> {
         client: urls(&me.address, "etcd_listen", "etcd_port", local)?,
         peer: urls(&me.peer_address(), "etcd_peer_listen", "etcd_peer_port", None)?,
     })
+}
+
+/// The whole URLs in `etcd_listen` or `etcd_peer_listen`, and the addresses.
+pub(crate) fn listeners(vars: &Vars<'_>, name: &str) -> Result<(Vec<String>, Vec<String>)> {
+    let is_url = |entry: &String| {
+        entry.contains("://") && entry.parse::<quorate_planner::endpoint::Endpoint>().is_ok()
+    };
+    Ok(vars.texts(name)?.into_iter().partition(is_url))
 }
 
 pub(crate) fn learners(vars: &Vars<'_>) -> Result<Vec<String>> {

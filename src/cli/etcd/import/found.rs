@@ -173,6 +173,8 @@ struct Row {
     vars: Vec<(&'static str, String)>,
     /// Why the host was not checked.
     not_checked: Option<String>,
+    /// Those of its variables that no other host can have.
+    own: Vec<(&'static str, String)>,
     location: String,
 }
 
@@ -286,7 +288,7 @@ impl FoundCluster {
             if member.learner {
                 vars.push(("etcd_learner", "true".into()));
             }
-            let mut location = String::new();
+            let (mut location, mut own) = (String::new(), Vec::new());
             if let Some((_, setup)) = seen {
                 adopted |= !is_quorates(setup);
                 let data = data_directory(setup);
@@ -301,13 +303,14 @@ impl FoundCluster {
                     let value = value.unwrap_or(otherwise);
                     let value = if value == "0" && variable == "etcd_quota" { otherwise } else { value };
                     if !value.is_empty() && value != default {
-                        vars.push((variable, value.to_owned()));
+                        vars.push((variable, settings::for_any_host(value, &member.address)));
                     }
                 }
                 // A container or a pod of others is copied with all its settings.
                 if is_quorates(setup) || matches!(setup.launcher.runtime, Runtime::Systemd | Runtime::Process)
                 {
-                    let imported = settings::of(setup, [&member.address, &member.peer_address]);
+                    let imported = settings::of(setup, &member.address);
+                    own = imported.own;
                     vars.extend(imported.vars);
                     left_out.extend(imported.left_out);
                 }
@@ -347,7 +350,16 @@ impl FoundCluster {
             }
             let not_checked = member.seen.as_ref().err().cloned();
             let machine = member.machine.clone().unwrap_or_else(|| host.clone());
-            rows.push(Row { not_checked, host, machine, seq, name: member.name.clone(), vars, location });
+            rows.push(Row {
+                not_checked,
+                host,
+                machine,
+                seq,
+                name: member.name.clone(),
+                vars,
+                own,
+                location,
+            });
         }
         rows.sort_by_key(|row| row.seq);
         let adopted = adopted || rows.iter().any(|row| row.not_checked.is_some());
@@ -375,6 +387,10 @@ impl FoundCluster {
 
         for (name, empty) in COLLECTIONS {
             self.share_most_common(name, empty);
+        }
+        for row in &mut self.rows {
+            row.vars.retain(|(name, _)| row.own.iter().all(|(own, _)| own != name));
+            row.vars.append(&mut row.own);
         }
     }
 
@@ -585,7 +601,7 @@ pub(super) fn scalar(text: &str) -> String {
 /// The same for a value that has to stay a string.
 pub(super) fn quoted(text: &str) -> String {
     let quoted = quorate_value::JsonStyle::default().write(&Value::from(text));
-    if text.contains('{') { format!("!unsafe {quoted}") } else { quoted }
+    if text.replace(settings::OWN_ADDRESS, "").contains('{') { format!("!unsafe {quoted}") } else { quoted }
 }
 
 fn written(variable: &str, value: &str) -> String {
@@ -649,14 +665,33 @@ mod tests {
     #[test]
     fn each_setting_gets_a_variable_or_is_named() {
         let flags = "--max-request-bytes=10485760 --grpc-keepalive-timeout=5s --enable-v2 --cors={{x}} --cipher-suites=A,B \
-                     --listen-client-urls=https://0.0.0.0:2379 --wal-dir=/wal --peer-cert-allowed-cn=secret";
+                     --listen-client-urls=http://0.0.0.0:2379 --peer-crl-file=secret";
         let present = [
             r#"{ cors: !unsafe "{{x}}", enable-v2: true, grpc-keepalive-timeout: 5000000000, max-request-bytes: 10485760 }"#,
             r#"etcd_cipher_suites: ["A", "B"]"#,
             r#"etcd_listen: ["0.0.0.0"]"#,
-            "do not get these settings: peer-cert-allowed-cn, wal-dir\n",
+            "do not get these settings: peer-crl-file\n",
         ];
         assert_has(&inventory(with_flags(flags), "a"), &present, &["secret"]);
+    }
+
+    #[test]
+    fn log_restrictions_and_further_addresses_are_kept() {
+        let flags = "--wal-dir=/wal --peer-cert-allowed-cn=a,b --socket-reuse-port --advertise-client-urls=http://10.0.0.1:2379 \
+                     --listen-client-urls=http://10.0.0.1:2379,http://10.0.0.1:4001 --listen-client-http-urls=http://10.0.0.1:2382 \
+                     --initial-advertise-peer-urls=http://10.0.0.1:2380 --listen-peer-urls=http://10.0.0.1:2380,http://10.9.0.1:2380";
+        let present = [
+            "etcd_wal: /wal\n",
+            r#"peer-transport-security: { allowed-cn: ["a", "b"] }, socket-options: { reuse-port: true }"#,
+            r#"listen-client-http-urls: "http://@:2382""#,
+            r#"  etcd_listen: ["@", "http://@:4001"]"#,
+            r#", etcd_peer_listen: ["@", "10.9.0.1"] }"#,
+        ];
+        let text = inventory(with_flags(flags), "a").replace(settings::OWN_ADDRESS, "@");
+        assert_has(&text, &present, &["do not get", "!unsafe"]);
+
+        let file = unit("name: a\npeer-transport-security:\n  allowed-hostname: [etcd.example]\n");
+        assert_has(&inventory(file, "a"), &[r#"{ allowed-hostname: ["etcd.example"] }"#], &[]);
     }
 
     #[test]

@@ -39,25 +39,39 @@ const OF_ROLE: [&str; 16] = [
     "logger",
 ];
 
-/// Keys in the sections of a configuration file, for which no flag has the same name.
-const IN_SECTIONS: [&str; 4] =
-    ["allowed-cn", "allowed-hostname", "skip-client-san-verification", "socket-options"];
+/// Flags that a configuration file has in a section: the flag, the section, and the key.
+const IN_SECTIONS: [(&str, &str, &str); 8] = [
+    ("peer-cert-allowed-cn", "peer-transport-security", "allowed-cn"),
+    ("peer-cert-allowed-hostname", "peer-transport-security", "allowed-hostname"),
+    ("peer-skip-client-san-verification", "peer-transport-security", "skip-client-san-verification"),
+    ("client-cert-allowed-cn", "client-transport-security", "allowed-cn"),
+    ("client-cert-allowed-hostname", "client-transport-security", "allowed-hostname"),
+    ("client-skip-client-san-verification", "client-transport-security", "skip-client-san-verification"),
+    ("socket-reuse-port", "socket-options", "reuse-port"),
+    ("socket-reuse-address", "socket-options", "reuse-address"),
+];
+
+/// Stands for the address of each host in a value that all hosts share.
+pub(super) const OWN_ADDRESS: &str = "{{ etcd_address | default(ansible_host | default(inventory_hostname), true) }}";
 
 #[derive(Debug, Default)]
 pub(super) struct Imported {
     pub(super) vars: Vec<(&'static str, String)>,
+    /// Those with addresses that only this host has.
+    pub(super) own: Vec<(&'static str, String)>,
     /// The names of the settings that no variable can express. Their values may be secret.
     pub(super) left_out: Vec<String>,
 }
 
-/// `addresses` are those that the inventory has for this host.
-pub(super) fn of(setup: &Setup, addresses: [&str; 2]) -> Imported {
+/// `address` is the one that the inventory has for this host.
+pub(super) fn of(setup: &Setup, address: &str) -> Imported {
     let file = setup.configuration.as_ref().map_or("", |file| &file.text);
     let mut imported = Imported::default();
-    let mut extra = Dict::new();
+    let mut extra = sections(setup, file);
 
     for (name, text) in setup.all_current() {
-        let has_variable = SETTINGS.iter().any(|(_, flag, ..)| flag == name);
+        let has_variable = SETTINGS.iter().any(|(_, flag, ..)| flag == name)
+            || IN_SECTIONS.iter().any(|(flag, ..)| flag == name);
         if text.is_empty()
             || has_variable
             || OF_ROLE.contains(&name.trim_start_matches("peer-"))
@@ -68,10 +82,13 @@ pub(super) fn of(setup: &Setup, addresses: [&str; 2]) -> Imported {
         match name.as_str() {
             "log-outputs" if text == "default" => {}
             "log-outputs" => imported.vars.push(("etcd_log_outputs", list(text.split(',')))),
+            "wal-dir" => imported.vars.extend(setup.on_host(text).map(|path| ("etcd_wal", path))),
             "cipher-suites" => imported.vars.push(("etcd_cipher_suites", list(text.split(',')))),
-            "listen-client-urls" => imported.add_listeners("etcd_listen", name, text, addresses[0]),
-            "listen-peer-urls" => imported.add_listeners("etcd_peer_listen", name, text, addresses[1]),
-            _ => match as_extra(name, text) {
+            "listen-client-urls" => {
+                imported.add_listeners("etcd_listen", text, &super::found::client_url(setup), address)
+            }
+            "listen-peer-urls" => imported.add_listeners("etcd_peer_listen", text, &setup.peer(), address),
+            _ => match as_extra(name, text, address) {
                 Some(entry) => extra.update(&entry),
                 None if text == "false" => {}
                 None => imported.left_out.push(name.clone()),
@@ -79,25 +96,76 @@ pub(super) fn of(setup: &Setup, addresses: [&str; 2]) -> Imported {
         }
     }
 
-    let is_in_file = |key: &&str| file.lines().any(|line| line.trim_start().starts_with(key));
-    imported.left_out.extend(IN_SECTIONS.into_iter().filter(is_in_file).map(str::to_owned));
     if !extra.is_empty() {
         imported.vars.push(("etcd_extra_config", flow(&Value::dict(extra))));
     }
     imported
 }
 
-impl Imported {
-    /// The role listens at the member's address and at loopback. Any other address is one that a new host does not have.
-    fn add_listeners(&mut self, variable: &'static str, name: &str, text: &str, own: &str) {
-        let all = urls(Some(text));
-        let is_usual = |url: &Endpoint| is_loopback(url) || url.address().host == own;
-        if let Some(any) = all.iter().find(|url| is_any(url)) {
-            self.vars.push((variable, list([any.address().host.as_str()].into_iter())));
-        } else if own.parse::<IpAddr>().is_ok() && !all.iter().all(is_usual) {
-            self.left_out.push(format!("other addresses in {name}"));
+/// The settings of [`IN_SECTIONS`], from the flags or from the file.
+fn sections(setup: &Setup, file: &str) -> Dict {
+    let file =
+        quorate_yaml::parse(file, quorate_value::FileId::default()).map(|parsed| parsed.root.to_value());
+    let file = file.unwrap_or_default();
+    let mut sections = std::collections::BTreeMap::<&str, Dict>::new();
+
+    for (flag, section, key) in IN_SECTIONS {
+        let of_flag = |text: &str| {
+            if key.starts_with("allowed") {
+                text.split(',').map(Value::from).collect()
+            } else {
+                Value::Bool(quorate_settings::is_true(text))
+            }
+        };
+        let value = match setup.configuration {
+            Some(_) => file.get(section).and_then(|section| section.get(key)).cloned(),
+            None => setup.current(flag).map(of_flag),
+        };
+        if let Some(value) = value.filter(Value::is_truthy) {
+            sections.entry(section).or_default().insert(key, value);
         }
     }
+    sections.into_iter().map(|(name, section)| (name.to_owned(), Value::dict(section))).collect()
+}
+
+/// URLs with [`OWN_ADDRESS`] in place of the address of their host.
+pub(super) fn for_any_host(urls: &str, address: &str) -> String {
+    if urls.contains('{') {
+        urls.to_owned()
+    } else {
+        urls.replace(&format!("//{address}:"), &format!("//{OWN_ADDRESS}:"))
+    }
+}
+
+impl Imported {
+    /// By itself, the role listens at loopback and at the `advertised` URL.
+    fn add_listeners(&mut self, variable: &'static str, text: &str, advertised: &Endpoint, address: &str) {
+        let all = urls(Some(text));
+        let has_usual_port = |url: &Endpoint| {
+            url.scheme() == advertised.scheme() && url.address().port == advertised.address().port
+        };
+        let is_usual =
+            |url: &Endpoint| has_usual_port(url) && !is_any(url) && (is_loopback(url) || url == advertised);
+        // What differs in scheme or port from all that is advertised is a change under way.
+        if all.iter().all(is_usual) || !all.iter().any(has_usual_port) {
+            return;
+        }
+
+        let entry = |url: &Endpoint| match url.address().host.as_str() {
+            _ if !has_usual_port(url) => for_any_host(&url.to_string(), address),
+            "localhost" => "127.0.0.1".to_owned(),
+            host if host == address => OWN_ADDRESS.to_owned(),
+            host => host.to_owned(),
+        };
+        let entries: Vec<String> = all.iter().map(entry).collect();
+        let to = if suit_any_host(&all, address) { &mut self.vars } else { &mut self.own };
+        to.push((variable, list(entries.iter().map(String::as_str))));
+    }
+}
+
+fn suit_any_host(urls: &[Endpoint], address: &str) -> bool {
+    let is_own = |url: &Endpoint| url.address().host == address && !address.contains(':');
+    urls.iter().all(|url| is_any(url) || is_loopback(url) || is_own(url))
 }
 
 fn is_any(url: &Endpoint) -> bool {
@@ -111,14 +179,15 @@ fn is_check_of_role(file: &str, name: &str) -> bool {
 }
 
 /// A setting as an entry of `etcd_extra_config`, if that may have it, and if it suits other hosts.
-fn as_extra(name: &str, text: &str) -> Option<Dict> {
+fn as_extra(name: &str, text: &str, address: &str) -> Option<Dict> {
     let &(key, kind, ..) = known(name).filter(|row| KEYS.contains(row))?;
-    if name.ends_with("-urls") && !urls(Some(text)).iter().all(|url| is_any(url) || is_loopback(url)) {
+    if name.ends_with("-urls") && !suit_any_host(&urls(Some(text)), address) {
         return None;
     }
 
     let value = match kind {
         Kind::Bool => Value::Bool(quorate_settings::is_true(text)),
+        _ if name.ends_with("-urls") => Value::from(for_any_host(text, address)),
         _ => from_json_str(&in_file(name, text)).ok()?,
     };
     let entry = dict! {key => value};
