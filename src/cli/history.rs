@@ -2,6 +2,7 @@
 //!
 //! In: the journals of the user. Out: text. It connects to no host.
 
+mod decisions;
 mod waits;
 mod written;
 
@@ -245,6 +246,7 @@ fn show(run: &RecordedRun, all: bool) -> String {
         run.asked.dir,
         run.user
     );
+    out.push_str(&decisions::section(&run.id));
     out.push_str(&changed(run));
     let mut play = None;
     let width = tasks(run).values().map(|entries| entries[0].title.width().min(56)).max().unwrap_or(0);

@@ -13,6 +13,7 @@ from hosts import APP, NEIGHBOUR, PASSWORD, Site
 from lab import must, wait_for
 from operations import OPERATIONS
 from origins import ORIGINS
+from paces import PACES
 
 
 def boot(site: Site) -> None:
@@ -73,3 +74,5 @@ def build(site: Site) -> None:
             inventory.write(f"etcd_clients: {json.dumps({'hosts': dict.fromkeys(site.hosts[:2])})}\n")
     for name, probe in site.probes.items():
         wait_for(name, partial(site.lab.on, site.client, probe))
+    if world.pace != "usual":
+        PACES[world.pace](site)

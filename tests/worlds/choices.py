@@ -15,6 +15,7 @@ from kills import is_seconds
 from mistakes import MISTAKES, Mistake
 from operations import OPERATIONS, Operation, is_ours
 from origins import ORIGINS
+from paces import PACES
 from programs import RELEASES, is_available
 from world import Event, World
 
@@ -41,6 +42,7 @@ OF_WORLD: Choices = {
     "network": {"addresses": 8, "names": 3, "ipv6": 1, "second": 1},
     "project": {"none": 4, "file": 4, "folder": 1, "clone": 1},
     "clients": {name: weight for name, (weight, _) in CLIENTS.items()},
+    "pace": {"usual": 9} | dict.fromkeys(PACES, 1),
 }
 OF_EVENT: Choices = {
     "event": {name: kind.weight for name, kind in KINDS.items()},
@@ -75,6 +77,7 @@ def can_be_built(world: World) -> bool:
     return (
         ORIGINS[world.origin].needs(world)
         and can_have_its_age(world)
+        and (world.pace == "usual" or world.has_units)
         and not (
             world.beside == "learner"
             and (not (world.has_units_by_hand or is_ours(world)) or world.origin == "started-first")

@@ -29,14 +29,14 @@ def discovery(site: Site, host: str) -> dict[str, Any]:
 
 def diagnosis(site: Site, operator: Operator) -> dict[str, Any]:
     """All that doctor has collected, and the first finding that it has made of that."""
-    printed = site.lab.shell(f"QUORATE_FIXTURE=../fixture.json {operator.examination()} --json").stdout
-    cluster = json.loads((site.lab.work / "fixture.json").read_text())[0]
+    printed = site.lab.shell(f"{operator.examination()} --json --readings ../fixture.json").stdout
+    cluster = json.loads((site.lab.work / "fixture.json").read_text().splitlines()[0])["cluster"]
     for state in (member["state"] for member in cluster["members"]):
         state["log"] = [line for line in state["log"][:-LOG_LINES] if "ready to serve" in line["text"]] + state["log"][
             -LOG_LINES:
         ]
     for window in filter(None, (member["metrics"] for member in cluster["members"])):
-        for moment in "before", "after":
+        for moment in window.keys() & {"before", "after"}:
             window[moment] = {name: value for name, value in window[moment].items() if re.match(METRICS, name)}
     first = json.loads(printed)["clusters"][0]["findings"][:1]
     return {

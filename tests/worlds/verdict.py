@@ -124,6 +124,8 @@ class Trial:
         # a member that has lost its data may answer as an empty cluster, and before a restore or an undo, the owner deletes keys
         if "stale" in seen.words and not self.fault and not self.interrupts and self.event.event != "undo":
             raise Ending("harm", "a read has missed an acknowledged write")
+        if "expired" in seen.words and not self.fault and not self.interrupts:
+            raise Ending("harm", "a lease that was kept alive has expired")
         has_consented = self.voters < 3 and any(
             re.search("etcd_allow_outage|--yes", one) for one in self.operator.typed
         )

@@ -40,6 +40,7 @@ class World:
     network: str = "addresses"
     project: str = "none"
     clients: str = "none"
+    pace: str = "usual"
     events: tuple[Event, ...] = (Event(),)
 
     def __str__(self) -> str:

@@ -29,11 +29,18 @@ while sleep {seconds}; do
   {app}/etcdctl version; dd if=/dev/zero of={app}/tick bs=4k count=1 conv=fsync,notrunc
   echo tick-$$ >>{app}/pulse
 done"""
+# A lease with Patroni's time to live, which is kept alive meanwhile.
+LEASE = """{{
+  until granted=$({etcdctl} lease grant 30); do sleep 1; done; set -- $granted
+  until {etcdctl} lease timetolive $2 | grep -q 'already expired'; do {etcdctl} lease keep-alive $2; sleep 1; done
+  echo expired >>{app}/pulse
+}} >/dev/null 2>&1 &
+"""
 
 
 @dataclass
 class Pulse:
-    """What has happened to the writers, in its order: `ok`, `stale`, or a tick with the number of its writer."""
+    """What has happened to the writers, in its order: `ok`, `stale`, `expired`, or a tick with the number of its writer."""
 
     words: list[str]
 
@@ -56,7 +63,7 @@ class Pulse:
 def loop(site: Site) -> str:
     """Writes new keys, notes those that were acknowledged and by which cluster, and reads them back through any member."""
     etcdctl = f"{site.etcdctl(*site.hosts, *site.spares)} --dial-timeout=5s --command-timeout=5s"
-    return LOOP.format(etcdctl=etcdctl, app=APP, seconds=TICK_SECONDS)
+    return (LEASE + LOOP).format(etcdctl=etcdctl, app=APP, seconds=TICK_SECONDS)
 
 
 def start(site: Site) -> None:

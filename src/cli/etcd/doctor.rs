@@ -46,6 +46,9 @@ struct Args {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    /// Also write all readings to a file for a bug report, without values of keys or secrets
+    #[arg(long, value_name = "FILE")]
+    readings: Option<std::path::PathBuf>,
     #[command(flatten)]
     shape: CommonArgs,
 }
@@ -96,6 +99,7 @@ pub(super) async fn examine_hosts(
         peer_url,
         seconds: 1,
         json: false,
+        readings: None,
         shape: shape.clone(),
     };
     examine_all(&args, project, context).await
@@ -114,20 +118,30 @@ fn doctor(mut args: Args) -> Result<u8, CommandError> {
     });
     runtime.shutdown_timeout(Duration::from_millis(200));
     let clusters = clusters?;
-    record(&clusters)?;
-    show(&args, &project, &clusters.iter().map(quorate_doctor::diagnose).collect::<Vec<_>>())
+    let diagnoses: Vec<Diagnosis> = clusters.iter().map(quorate_doctor::diagnose).collect();
+    let code = show(&args, &project, &diagnoses)?;
+    if let Some(path) = &args.readings {
+        write_readings(path, clusters, &diagnoses)?;
+    }
+    Ok(code)
 }
 
-/// Writes the input of the rules to the file in `QUORATE_FIXTURE`, for `tests/worlds`. Only a debug build does, since
-/// the hosts' files may have secrets.
-fn record(clusters: &[Cluster]) -> Result<(), CommandError> {
-    match std::env::var_os("QUORATE_FIXTURE") {
-        Some(path) if cfg!(debug_assertions) => {
-            let text = serde_json::to_string(clusters).map_err(CommandError::start)?;
-            quorate_report::file::write(Path::new(&path), &text).map_err(CommandError::start)
-        }
-        _ => Ok(()),
+/// Writes a line for each cluster, with the input of the rules and their result.
+fn write_readings(path: &Path, clusters: Vec<Cluster>, diagnoses: &[Diagnosis]) -> Result<(), CommandError> {
+    let mut text = String::new();
+    for (cluster, diagnosis) in clusters.into_iter().zip(diagnoses) {
+        let content = serde_json::json!({"cluster": cluster.for_others(), "diagnosis": diagnosis});
+        text += &quorate_looking::record::line(&content).map_err(CommandError::start)?;
+        text.push('\n');
     }
+    write(path, &text)
+}
+
+fn write(path: &Path, text: &str) -> Result<(), CommandError> {
+    quorate_report::file::write(path, text)
+        .map_err(|error| CommandError::start(format!("cannot write {}: {error}", path.display())))?;
+    display::err(&format!("wrote {}", path.display()));
+    Ok(())
 }
 
 async fn examine_all(
@@ -227,9 +241,7 @@ fn show(args: &Args, project: &Project, diagnoses: &[Diagnosis]) -> Result<u8, C
     }
     if let Some(path) = &args.shape.report {
         let page = quorate_doctor::page(diagnoses, now);
-        quorate_report::file::write(path, &quorate_playbook::secrets::scrub(&page))
-            .map_err(|error| CommandError::start(format!("cannot write {}: {error}", path.display())))?;
-        display::err(&format!("wrote {}", path.display()));
+        write(path, &quorate_playbook::secrets::scrub(&page))?;
     }
     Ok(if diagnoses.iter().all(|it| it.findings.is_empty()) { status::DONE } else { status::CHANGES_PENDING })
 }

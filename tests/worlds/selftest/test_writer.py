@@ -17,6 +17,7 @@ while [ -e stall ]; do sleep 0.05; done
 [ $1 = version ] || [ ! -e outage ] || exit 1
 [ $1 != put ] || echo '"ClusterID" : 42'
 [ $1 != get ] || [ -e forgets ] || echo x
+[ "$2" != timetolive ] || [ ! -e expires ] || echo lease 7 already expired
 """
 LIMIT = writer.ELECTION_TIMEOUTS
 
@@ -27,7 +28,7 @@ class Loop(unittest.TestCase):
         (self.folder / "etcdctl").write_text(ETCDCTL)
         (self.folder / "etcdctl").chmod(0o755)
         (self.folder / "pulse").touch()
-        loop = writer.LOOP.format(etcdctl="./etcdctl", app=".", seconds=0.05)
+        loop = (writer.LEASE + writer.LOOP).format(etcdctl="./etcdctl", app=".", seconds=0.05)
         process = subprocess.Popen(["bash", "-c", loop], cwd=self.folder, start_new_session=True)
         self.addCleanup(process.wait)
         self.addCleanup(os.killpg, process.pid, signal.SIGKILL)
@@ -56,6 +57,11 @@ class Loop(unittest.TestCase):
         self.assertNotIn("stale", self.pulse().words)
         (self.folder / "forgets").touch()
         self.wait_for(lambda pulse: "stale" in pulse.words)
+
+    def test_it_notes_the_end_of_its_lease(self):
+        self.assertNotIn("expired", self.pulse().words)
+        (self.folder / "expires").touch()
+        self.wait_for(lambda pulse: "expired" in pulse.words)
 
 
 class Counting(unittest.TestCase):

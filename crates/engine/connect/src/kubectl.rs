@@ -149,6 +149,19 @@ impl KubectlOptions {
         process::spawn(words, &self.environment)
     }
 
+    /// Runs kubectl with the user's terminal, and discards its result.
+    pub async fn on_terminal(&self, words: &[&str]) {
+        let words = self.command(words);
+        let mut command = tokio::process::Command::new(&words[0]);
+        command
+            .args(&words[1..])
+            .envs(self.environment.iter().cloned())
+            .stdout(std::process::Stdio::null())
+            .status()
+            .await
+            .ok();
+    }
+
     /// Starts the helper in a pod that has no shell. Its `loader` reads the size of a program, then the program, and runs it.
     pub async fn through_loader(
         &self,

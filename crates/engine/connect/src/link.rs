@@ -175,6 +175,7 @@ struct Remote {
     next_id: AtomicU64,
     dead: AtomicBool,
     is_outdated: AtomicBool,
+    sent: AtomicU64,
     /// Whether the helper's output has ended.
     exited: tokio::sync::watch::Sender<bool>,
     stderr_text: Mutex<String>,
@@ -219,6 +220,7 @@ impl Link {
             next_id: AtomicU64::new(1),
             dead: AtomicBool::new(false),
             is_outdated: AtomicBool::new(false),
+            sent: AtomicU64::new(0),
             exited: tokio::sync::watch::Sender::new(false),
             stderr_text: Mutex::default(),
         });
@@ -274,6 +276,11 @@ impl Link {
         };
         tracing::trace!(host = remote.host, id, module, "job ended");
         mask_result(hidden, answer.map_err(|_| JobError::Lost(remote.lost())))
+    }
+
+    /// The bytes that have gone to the helper.
+    pub fn bytes_sent(&self) -> u64 {
+        self.remote.as_ref().map_or(0, |remote| remote.sent.load(Ordering::Relaxed))
     }
 
     /// Runs one module; after `limit`, the helper ends it.
@@ -495,6 +502,7 @@ impl Remote {
         }
         let sent = async {
             stream.write_all(&bytes).await?;
+            self.sent.fetch_add(bytes.len() as u64, Ordering::Relaxed);
             stream.flush().await
         };
         sent.await.map_err(|_| self.dead.store(true, Ordering::Release))

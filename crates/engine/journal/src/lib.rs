@@ -8,6 +8,7 @@
 //! journal cannot be written. A journal is a cache: only the hosts have the current state.
 
 pub mod changes;
+pub mod decisions;
 #[doc(hidden)]
 pub mod fixture;
 pub mod forecast;

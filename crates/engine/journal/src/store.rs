@@ -36,6 +36,10 @@ impl JournalName {
         format!("{:014}-{}.run", self.at, self.id)
     }
 
+    fn decisions(&self) -> String {
+        format!("{:014}-{}.decisions", self.at, self.id)
+    }
+
     fn parse(file: &str) -> Option<Self> {
         let (at, id) = file.strip_suffix(".run")?.split_once('-')?;
         let hex = !id.is_empty() && id.bytes().all(|b| b.is_ascii_hexdigit());
@@ -146,10 +150,17 @@ impl JournalStore {
         Ok((bytes, is_running))
     }
 
+    /// The file with the decisions of a run, which may not exist.
+    pub(super) fn decisions(&self, id: &str) -> io::Result<PathBuf> {
+        let name = self.list()?.into_iter().find(|name| name.id == id).ok_or(io::ErrorKind::NotFound)?;
+        Ok(self.path.join(name.decisions()))
+    }
+
     /// Deletes all journals except the newest [`KEPT`].
     pub(super) fn tidy(&self) -> io::Result<()> {
         let names = self.list()?;
         for name in &names[..names.len().saturating_sub(KEPT)] {
+            rustix::fs::unlinkat(&self.dir, name.decisions(), AtFlags::empty()).ok();
             rustix::fs::unlinkat(&self.dir, name.file(), AtFlags::empty())?;
         }
         Ok(())

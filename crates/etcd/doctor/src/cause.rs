@@ -99,6 +99,9 @@ pub(crate) enum Cause {
     SeveralCertificates {
         have_expired: bool,
     },
+    UnreadCa(String),
+    /// A reading has timed out.
+    Unfinished,
     // a member that is down
     Killed,
     DataUnusable,
@@ -220,7 +223,6 @@ pub(crate) enum Stop {
     NoKubelet,
     ManifestMoved(String),
     NoData,
-    CauseIsGone,
     Unknown,
 }
 
@@ -264,6 +266,17 @@ pub(crate) enum Filling {
 }
 
 impl Cause {
+    /// Whether it says that something does not work, and not why.
+    pub(crate) fn is_symptom(&self) -> bool {
+        match self {
+            Self::Client(fault) => fault.lacks_cause(),
+            other => matches!(
+                other,
+                Self::NotServing { .. } | Self::Hangs | Self::Planned(Reason::Disconnected(_))
+            ),
+        }
+    }
+
     /// The cause without whether it stops the member now or at its next start.
     pub(crate) fn root(&self) -> &Self {
         match self {
@@ -339,6 +352,8 @@ impl Cause {
             | Self::Hazard(Hazard::Expired(_)) => "expired",
             Self::OtherCa(_) => "other-ca",
             Self::Expiring { .. } | Self::SeveralCertificates { .. } => "expiring",
+            Self::UnreadCa(_) => "unread-ca",
+            Self::Unfinished => "not-examined",
             Self::Killed => "killed",
             Self::DataUnusable => "data-unusable",
             Self::Exits { .. } => "exits",
@@ -420,6 +435,7 @@ fn code_of(reason: &Reason) -> &'static str {
         Reason::Unexamined(_) => "no-ssh",
         Reason::Pods(quorate_planner::PodTrouble::Held(_)) => "pod-held",
         Reason::Pods(quorate_planner::PodTrouble::Damaged(_)) => "data-damaged",
+        Reason::Pods(quorate_planner::PodTrouble::NotReady { .. }) => "pod-not-ready",
         Reason::Pods(_) => "statefulset",
         Reason::Cut(_) => "cut",
         Reason::ListensLocally(_) => "not-listening",

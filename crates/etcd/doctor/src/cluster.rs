@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::metrics::Window;
 use crate::setup::{Setup, is_loopback, urls};
-use quorate_host::Runtime;
 use quorate_host::surroundings::{Group, Line, Load, Surroundings};
+use quorate_host::{Reading, Runtime, Unread};
 
 /// A finding of the planner.
 pub(crate) type Planned = quorate_planner::Finding;
 
 /// A cluster, with or without a project.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Cluster {
     /// The members that were found on hosts.
@@ -27,17 +27,36 @@ pub struct Cluster {
     /// Where operations run.
     pub project: Project,
     /// What is wrong with its clients.
-    #[serde(skip)]
     pub clients: Vec<quorate_planner::clients::Fault>,
+    /// What those say that do not work, by their names.
+    pub traces: Vec<(String, quorate_host::clients::ClientTrace)>,
     /// The planner's findings, which the rules fill in.
     #[serde(skip)]
     pub planned: Vec<Planned>,
     /// What fills the store, if it is full.
-    pub contents: Option<Contents>,
+    pub contents: Reading<Contents>,
     /// The members whose data differs from that of the majority.
-    pub differing: Vec<String>,
+    pub differing: Reading<Vec<String>>,
     /// The controller's time, in seconds since 1970.
     pub now: i64,
+}
+
+impl Default for Cluster {
+    fn default() -> Self {
+        Self {
+            members: Vec::new(),
+            unexamined: Vec::new(),
+            facts: Facts::default(),
+            inventory: Inventory::default(),
+            project: Project::default(),
+            clients: Vec::new(),
+            traces: Vec::new(),
+            planned: Vec::new(),
+            contents: Reading::unasked(),
+            differing: Reading::unasked(),
+            now: 0,
+        }
+    }
 }
 
 /// A host that could not be examined.
@@ -83,7 +102,7 @@ pub struct Shell {
 }
 
 /// A member on its host.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Member {
     /// Its host, and its name if the host has several members.
@@ -92,6 +111,8 @@ pub struct Member {
     pub shell: Shell,
     /// How it is set up.
     pub setup: Setup,
+    /// Why its host may have more that starts etcd.
+    pub unread: Vec<Unread>,
     /// Its surroundings.
     pub state: Surroundings,
     /// Whether its next start would work.
@@ -99,11 +120,28 @@ pub struct Member {
     /// The same with the settings that the cures give it. An error is why `quorate set` would not write them.
     pub cured: Option<Result<quorate_settings::trial::Trial, String>>,
     /// Its metrics.
-    pub metrics: Option<Window>,
+    pub metrics: Reading<Window>,
     /// Its answer to a request for its status.
     pub status: Option<Status>,
     /// The least and the most seconds by which its clock is ahead of the controller's.
     pub clock: Option<(f64, f64)>,
+}
+
+impl Default for Member {
+    fn default() -> Self {
+        Self {
+            label: String::new(),
+            shell: Shell::default(),
+            setup: Setup::default(),
+            unread: Vec::new(),
+            state: Surroundings::unasked(),
+            trial: quorate_settings::trial::Trial::NotNeeded,
+            cured: None,
+            metrics: Reading::unasked(),
+            status: None,
+            clock: None,
+        }
+    }
 }
 
 /// The status of a member.
@@ -146,7 +184,7 @@ impl Cluster {
         let mut facts = Facts { is_diagnosed: true, ..self.facts.clone() };
         let largest = facts.cluster.stores.values().max_by_key(|store| store.size);
         facts.cluster.values =
-            self.contents.as_ref().zip(largest).map(|(it, store)| it.needed(store.size, store.in_use));
+            self.contents.seen().zip(largest).map(|(it, store)| it.needed(store.size, store.in_use));
         for member in &self.members {
             let quota = member.metric("etcd_server_quota_backend_bytes").map(|quota| quota as u64);
             facts
@@ -155,6 +193,24 @@ impl Cluster {
                 .and_modify(|host| host.running_quota = quota.or(host.running_quota));
         }
         Self { planned: quorate_planner::findings(&facts, &self.inventory), facts, ..self.clone() }
+    }
+
+    /// The same without what the rules do not read, and what may have the secrets of other programs.
+    #[must_use]
+    pub fn for_others(mut self) -> Self {
+        let is_read = |line: &str| {
+            line.starts_with(['[', '#']) && !line.contains('=')
+                || ["ETCD_", "--", "ExecStart="].iter().any(|it| line.contains(it))
+        };
+        for file in self.members.iter_mut().flat_map(|member| &mut member.setup.launcher.files) {
+            file.text =
+                file.text.lines().flat_map(|line| [if is_read(line) { line } else { "" }, "\n"]).collect();
+        }
+        for member in &mut self.members {
+            member.setup.launcher.commands = vec![member.setup.command.clone()];
+        }
+        self.clients.retain(|fault| fault.severity() != quorate_planner::clients::Severity::Advice);
+        self
     }
 
     /// Whether the findings need [`Cluster::contents`].
@@ -225,7 +281,11 @@ impl Cluster {
 
     /// Whether it has no process, or one that ends again and again.
     pub(crate) fn is_down(&self, member: &Member) -> bool {
-        let has_ended = member.load().is_none_or(|load| load.ended);
+        let has_ended = match &member.state.load {
+            Reading::Seen(load) => load.ended,
+            Reading::Absent => true,
+            Reading::Unknown(_) => member.setup.pid().is_none(),
+        };
         let is_starting = self.host(member).is_some_and(|it| it.process == Process::Running)
             && member.last_error().is_none();
         !self.is_healthy(member) && has_ended && !(is_starting && member.setup.pid().is_none())
@@ -250,7 +310,7 @@ impl Cluster {
 
 impl Member {
     pub(crate) fn load(&self) -> Option<&Load> {
-        self.state.load.as_ref()
+        self.state.load.seen()
     }
 
     pub(crate) fn frozen_group(&self) -> Option<&Group> {
@@ -266,13 +326,17 @@ impl Member {
     }
 
     pub(crate) fn metric(&self, name: &str) -> Option<f64> {
-        self.metrics.as_ref()?.after.get(name)
+        self.metrics.seen()?.after.get(name)
+    }
+
+    /// The lines of its log that were seen.
+    pub(crate) fn lines(&self) -> &[Line] {
+        self.state.log.seen().map_or(&[], Vec::as_slice)
     }
 
     /// The lines of its log since it last began to serve clients.
     pub(crate) fn log_since_ready(&self) -> &[Line] {
-        self.state
-            .log
+        self.lines()
             .rsplit(|line| line.text.contains("ready to serve client requests"))
             .next()
             .unwrap_or_default()
@@ -287,6 +351,6 @@ impl Member {
         let matches = |line: &&Line| {
             line.age.is_some_and(|age| age < seconds) && texts.iter().any(|text| line.text.contains(text))
         };
-        self.state.log.iter().filter(matches).collect()
+        self.lines().iter().filter(matches).collect()
     }
 }

@@ -4,6 +4,8 @@ use quorate_planner::facts::{Health, Process};
 use serde::Serialize;
 
 use crate::cluster::{Cluster, Contents, Member};
+use crate::evidence::{self, Evidence};
+use crate::gaps::{self, Gap};
 use crate::metrics::{Percentiles, Window};
 use crate::rules;
 use crate::text::one_line;
@@ -25,6 +27,8 @@ pub struct Diagnosis {
     pub findings: Vec<Written>,
     /// What could be better.
     pub advice: Vec<Written>,
+    pub(crate) evidence: Vec<Evidence>,
+    pub(crate) not_examined: Vec<Gap>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -44,7 +48,9 @@ pub(crate) struct Row {
 /// Applies all rules to a cluster.
 pub fn diagnose(cluster: &Cluster) -> Diagnosis {
     let cluster = &cluster.measured();
-    let written = rules::findings(cluster).into_iter().map(|finding| Written::of(cluster, &finding));
+    let not_examined = gaps::all(cluster);
+    let found = rules::findings(cluster).into_iter().chain(gaps::as_finding(&not_examined));
+    let written = found.map(|finding| Written::of(cluster, &finding));
     let (advice, findings) = written.partition(|it| it.kind == Kind::Advice);
     let voters = cluster.facts.cluster.members.iter().filter(|it| !it.learner);
     let healthy =
@@ -56,7 +62,9 @@ pub fn diagnose(cluster: &Cluster) -> Diagnosis {
         healthy,
         members: cluster.members.iter().map(|it| row(cluster, it)).chain(rows_of_pods(cluster)).collect(),
         elections: rules::elections(cluster),
-        contents: cluster.contents.clone(),
+        contents: cluster.contents.seen().cloned(),
+        evidence: evidence::all(cluster),
+        not_examined,
         findings,
         advice,
     }
@@ -92,8 +100,8 @@ fn row(cluster: &Cluster, member: &Member) -> Row {
             .map(|it| one_line(&it)),
         store_bytes: member.status.as_ref().map(|it| it.size).or_else(on_disk),
         quota_bytes: member.quota(),
-        fsync_ms: member.metrics.as_ref().and_then(Window::fsync),
-        commit_ms: member.metrics.as_ref().and_then(Window::commit),
+        fsync_ms: member.metrics.seen().and_then(Window::fsync),
+        commit_ms: member.metrics.seen().and_then(Window::commit),
         round_trip_ms: Percentiles::of(member.state.peers.iter().flat_map(|it| &it.ms).copied().collect()),
     }
 }
@@ -164,6 +172,21 @@ impl Diagnosis {
         [head.map(str::to_owned)].into_iter().chain(rows).collect()
     }
 
+    /// The headings and the lines that follow the findings, without the lines that these have.
+    pub(crate) fn appendix(&self) -> Vec<(String, Vec<String>)> {
+        let mut all: Vec<(String, Vec<String>)> = Vec::new();
+        for Evidence { of, lines } in &self.evidence {
+            let own = self.findings.iter().filter(|found| found.hosts.iter().any(|host| of.ends_with(host)));
+            let is_new = |line: &&String| !own.clone().any(|found| found.evidence.contains(line));
+            all.push((format!("Seen of {of}"), lines.iter().filter(is_new).cloned().collect()));
+        }
+
+        let unavailable = self.not_examined.iter().filter(|gap| !gap.timed_out);
+        all.push(("Not examined".to_owned(), unavailable.map(Gap::text).collect()));
+        all.retain(|(_, lines)| !lines.is_empty());
+        all
+    }
+
     /// The sentence for a cluster without findings.
     pub(crate) fn all_clear(&self) -> String {
         if self.members.iter().all(|it| it.runs_as == "pod") {
@@ -171,7 +194,8 @@ impl Diagnosis {
         }
         let is_idle = self.members.iter().all(|it| it.fsync_ms.is_none());
         format!(
-            "No problem was found.{}",
+            "No problem was found{}.{}",
+            if self.not_examined.is_empty() { "" } else { " in what could be examined" },
             if is_idle {
                 " No writes were seen meanwhile, so the speed of the disks is not known."
             } else {

@@ -61,7 +61,7 @@ fn cluster(diagnosis: &Diagnosis) -> String {
             1 => "1 finding".to_owned(),
             count => format!("{count} findings, the most urgent first"),
         },
-        join(diagnosis.findings.iter().map(finding)),
+        join(diagnosis.findings.iter().map(finding).chain(diagnosis.appendix().iter().map(list))),
         join(diagnosis.table().iter().enumerate().map(row)),
         charts.concat(),
         if diagnosis.advice.is_empty() { "" } else { "<h2>Advice</h2>" },
@@ -79,6 +79,11 @@ fn finding(finding: &Written) -> String {
         escape(&finding.lead()),
         escape(&finding.command.join(" &&\n")),
     )
+}
+
+fn list((heading, lines): &(String, Vec<String>)) -> String {
+    let items = join(lines.iter().map(|line| format!("<li>{}</li>", escape(line))));
+    format!("<article class=\"advice\"><h2>{}</h2><ul>{items}</ul></article>", escape(heading))
 }
 
 /// A bar: its name, the lengths of its dark and its light part as shares of the width, and its numbers.

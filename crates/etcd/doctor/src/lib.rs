@@ -8,6 +8,7 @@
 //! * A command starts a member only if its data is its own and whole, and its settings harm no other member.
 //! * An operation is advised only if the planner accepts it on the same facts. Every other cure is a checked `Repair`.
 //! * Causes come before their symptoms, and a symptom whose cause is known is left out.
+//! * The evidence and the list of what is unknown do not depend on any rule.
 //! * Text from a host is quoted in commands, and escaped in the page.
 //!
 //! Not here: collecting the facts (`src/cli/etcd/doctor`, and the examiner on the hosts).
@@ -16,7 +17,9 @@ mod cause;
 pub mod check;
 mod cluster;
 mod diagnosis;
+mod evidence;
 pub mod firewall;
+mod gaps;
 mod html;
 mod limits;
 pub mod metrics;

@@ -5,6 +5,7 @@
 //! Not here: which setting counts ([`Start`]).
 
 mod edit;
+mod effect;
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -1,5 +1,6 @@
 //! The rules on a healthy cluster in which one thing is changed. `tests/worlds` plants real faults.
 
+use quorate_host::Reading;
 use std::process::Command;
 
 use quorate_planner::facts::{self, DataFacts, Health, ListState, LogEnd, MemberReport, Process};
@@ -38,7 +39,7 @@ fn healthy() -> Cluster {
         let (host, id, peer) = (format!("h{at}"), MemberId::new(at), format!("http://10.0.0.{at}:2380"));
         let probe = |to| json!({"url": format!("http://10.0.0.{to}:2380"), "address": format!("10.0.0.{to}"), "tries": 20, "ms": vec![0.2; 20]});
         let state = json!({
-            "load": {"processors": 2, "file_limit": 1024}, "addresses": [format!("10.0.0.{at}")],
+            "log": [], "filters": {}, "load": {"processors": 2, "file_limit": 1024}, "addresses": [format!("10.0.0.{at}")],
             "listeners": [{"address": "0.0.0.0", "port": 2380, "program": {"pid": 7, "name": "etcd", "unit": "etcd"}}],
             "peers": (1..=3).filter(|to| *to != at).map(probe).collect::<Vec<_>>(),
         });
@@ -91,7 +92,7 @@ fn healthy() -> Cluster {
 
 fn stop(cluster: &mut Cluster, at: usize) -> &mut MemberReport {
     let member = &mut cluster.members[at];
-    (member.setup.launcher.running, member.state.load) = (None, None);
+    (member.setup.launcher.running, member.state.load) = (None, Reading::Absent);
     member.state.listeners.clear();
     cluster.facts.cluster.members[at].health = Health::Down;
     cluster.facts.cluster.ports.insert(member.label.clone(), Health::Down);
@@ -101,7 +102,13 @@ fn stop(cluster: &mut Cluster, at: usize) -> &mut MemberReport {
 }
 
 fn load(cluster: &mut Cluster) -> &mut Load {
-    cluster.members[0].state.load.as_mut().unwrap()
+    let Reading::Seen(load) = &mut cluster.members[0].state.load else { panic!("it does not run") };
+    load
+}
+
+fn log(member: &mut Member) -> &mut Vec<Line> {
+    let Reading::Seen(log) = &mut member.state.log else { panic!("it has no log") };
+    log
 }
 
 /// Metrics with a million fast fsyncs since the start, and then 20 that take `seconds`.
@@ -130,7 +137,7 @@ fn elect(cluster: &mut Cluster, how: &[&str]) {
             fatal: false,
             text: text.replace("OLD", &(term - 1).to_string()).replace("NEW", &term.to_string()),
         };
-        cluster.members[0].state.log.extend(how.iter().map(line));
+        log(&mut cluster.members[0]).extend(how.iter().map(line));
     }
 }
 
@@ -181,7 +188,7 @@ fn busy_machine_is_no_finding() {
             ..Load::default()
         }
     });
-    expect(&[], |it| it.members.iter_mut().for_each(|it| it.metrics = Some(fsyncs(0.03))));
+    expect(&[], |it| it.members.iter_mut().for_each(|it| it.metrics = Reading::Seen(fsyncs(0.03))));
     expect(&[], |it| it.members[0].clock = Some((-0.1, 8.0)));
     expect(&[], |it| it.members.iter_mut().for_each(|it| it.clock = Some((59.9, 60.1))));
     expect(&[], |it| it.members[0].state.peers[0].ms[0] = 1500.0);
@@ -192,13 +199,13 @@ fn busy_machine_is_no_finding() {
 
 #[test]
 fn slow_member_is_named_with_its_cause_only() {
-    expect(&["slow-disk h1"], |it| it.members[0].metrics = Some(fsyncs(0.2)));
+    expect(&["slow-disk h1"], |it| it.members[0].metrics = Reading::Seen(fsyncs(0.2)));
     expect(&["clock h3"], |it| it.members[2].clock = Some((-3.1, -2.9)));
     expect(&["elections "], |it| elect(it, &["a elected leader a at term NEW"]));
     expect(&["swap h1"], |it| (load(it).swapped, load(it).major_faults) = (1e8, 400.0));
     expect(&["cpu-limit h1: ssh h1 'systemctl set-property etcd.service CPUQuota='"], |it| {
         elect(it, &["a elected leader a at term NEW"]);
-        it.members[0].metrics = Some(fsyncs(0.2));
+        it.members[0].metrics = Reading::Seen(fsyncs(0.2));
         load(it).groups = from_value(
             json!([{"path": "/sys/fs/cgroup/etcd.service", "cpu_limit": "1000 100000", "throttled": 0.9}]),
         )
@@ -257,7 +264,7 @@ fn broken_snapshots_are_deleted_from_a_full_disk() {
 fn database_is_never_stopped_for_etcd() {
     for (name, command) in [("dd", "kill 5"), ("mongod", "ionice -c 3 -p 5")] {
         expect(&[&format!("busy-disk h1: ssh h1 '{command}'")], |it| {
-            it.members[0].metrics = Some(fsyncs(0.2));
+            it.members[0].metrics = Reading::Seen(fsyncs(0.2));
             load(it).writers = from_value(
                 json!([{"rate": 1e8, "pids": [5], "program": {"pid": 5, "name": name, "unit": name}}]),
             )
@@ -408,7 +415,7 @@ fn store_that_values_have_filled_gets_a_larger_quota() {
         it.facts.cluster.no_space = true;
         it.members[0].status =
             Some(crate::Status { size: 2 << 30, in_use: 2 << 30, ..crate::Status::default() });
-        it.contents = Some(crate::Contents { current: 2 << 30, ..crate::Contents::default() });
+        it.contents = Reading::Seen(crate::Contents { current: 2 << 30, ..crate::Contents::default() });
     });
     let end = ": quorate set quota-backend-bytes=4294967296 --host h1";
     assert!(all[0].starts_with("current-values") && all[0].ends_with(end), "{all:#?}");
@@ -429,9 +436,10 @@ fn advertised_localhost_is_a_cause_once_a_patroni_suffers() {
         quiet.findings.is_empty() && quiet.advice.iter().any(|it| it.code == "advertised-url"),
         "{quiet:?}"
     );
-    cluster
-        .clients
-        .push(quorate_planner::clients::Fault::LostEtcd { host: "pg".to_owned(), why: "it has no key" });
+    cluster.clients.push(quorate_planner::clients::Fault::LostEtcd {
+        host: "pg".to_owned(),
+        why: "it has no key".to_owned(),
+    });
     let command = diagnose(&cluster).findings[0].command.concat();
     assert!(
         command.starts_with("quorate set advertise-client-urls=http://10.0.0.1:2379 --only h1"),
@@ -445,7 +453,7 @@ fn cure_that_fails_its_trial_is_not_printed() {
     cluster.facts.cluster.no_space = true;
     cluster.members[0].status =
         Some(crate::Status { size: 2 << 30, in_use: 2 << 30, ..crate::Status::default() });
-    cluster.contents = Some(crate::Contents { current: 2 << 30, ..crate::Contents::default() });
+    cluster.contents = Reading::Seen(crate::Contents { current: 2 << 30, ..crate::Contents::default() });
     let due = crate::settings_to_try(&cluster);
     assert_eq!(due.keys().collect::<Vec<_>>(), ["h1", "h2", "h3"]);
     assert_eq!(due["h2"][0].to_string(), "quota-backend-bytes=4294967296");
@@ -556,4 +564,39 @@ fn oddities_of_a_host_get_their_causes_once() {
         let found = diagnose(&cluster).findings.into_iter().filter(|it| it.hosts == ["h2"]);
         assert_eq!(found.map(|it| it.code).collect::<Vec<_>>(), [code]);
     }
+}
+
+#[test]
+fn evidence_is_shown_although_no_rule_knows_it() {
+    let mut cluster = healthy();
+    let mut odd = launcher(1);
+    odd.commands[0].push("--max-wals=9".to_owned());
+    odd.running.as_mut().unwrap().words.push("--peer-cert-allowed-cn=nodes".to_owned());
+    cluster.members[0].setup = Setup::new(odd);
+    cluster.members[0].state.newer.push("/etc/etcd/ca.crt".to_owned());
+    log(&mut cluster.members[0]).push(Line {
+        age: Some(1.0),
+        fatal: false,
+        text: "a new kind of failure".to_owned(),
+    });
+    cluster.facts.cluster.members[0].health = Health::NotServing("no leader".to_owned());
+    cluster.facts.cluster.ports.insert("h1".to_owned(), Health::NotServing("no leader".to_owned()));
+
+    let text = crate::text(&diagnose(&cluster), &|_, text| text.to_owned());
+    for line in [
+        "no cause was recognized",
+        "its log: a new kind of failure",
+        "max-wals: not set in its process, and 9 in its files",
+        "peer-cert-allowed-cn: nodes here, and not set on h2",
+        "/etc/etcd/ca.crt is newer than its process",
+    ] {
+        assert!(text.contains(line), "{line}: {text}");
+    }
+    assert!(!text.contains("listen-peer-urls") && !text.contains("   fix"), "{text}");
+}
+
+#[test]
+fn only_a_reading_that_has_timed_out_is_a_finding() {
+    expect(&[], |it| it.differing = Reading::unavailable("it is large"));
+    expect(&["not-examined "], |it| it.differing = Reading::unfinished("it is slow"));
 }

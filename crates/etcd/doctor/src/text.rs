@@ -34,6 +34,10 @@ pub fn text(diagnosis: &Diagnosis, paint: &dyn Fn(Emphasis, &str) -> String) -> 
         ));
         lines.extend(details(finding));
     }
+    for (heading, seen) in diagnosis.appendix() {
+        lines.push(format!("\n{heading}:"));
+        lines.extend(seen.iter().map(|line| format!("   - {line}")));
+    }
     let is_well = diagnosis.findings.is_empty();
     lines.extend(is_well.then(|| format!("\n{}", paint(Emphasis::Good, &diagnosis.all_clear()))));
     for (at, advice) in diagnosis.advice.iter().enumerate() {

@@ -36,7 +36,7 @@ pub(crate) enum Step {
         host: String,
         look: Look,
     },
-    /// A command of the planner that only shows more, or changes only the project.
+    /// A command of the planner that only shows more, changes only the project, or is a guess.
     Closer(Advice),
     Status,
     /// The log of a host's pod, or what Kubernetes says about one that it does not start.
@@ -49,6 +49,8 @@ pub(crate) enum Step {
     },
     /// Examine the cluster again, with the files of a client.
     Again,
+    /// Examine it again in the same way.
+    Repeat,
 }
 
 /// What to look at on a host. A `String` is a path, unless it has a name.

@@ -45,12 +45,16 @@ impl Written {
         let printable = |texts: &[String]| texts.iter().map(|text| one_line(text)).collect();
         let command: Vec<String> =
             finding.advice.steps.iter().flat_map(|step| lines(cluster, step)).collect();
+        let mut evidence = finding.evidence.clone();
+        if finding.reason.is_symptom() && !finding.advice.cures() {
+            evidence.push("no cause was recognized".to_owned());
+        }
         Self {
             kind: finding.kind,
             code: finding.reason.code(),
             hosts: printable(&finding.hosts),
             cause: one_line(&finding.reason.to_string()),
-            evidence: printable(&finding.evidence),
+            evidence: printable(&evidence),
             condition: finding.advice.condition.as_deref().map(one_line),
             command: printable(&command),
             cures: finding.advice.cures(),
@@ -96,6 +100,7 @@ fn lines(cluster: &Cluster, step: &Step) -> Vec<String> {
             cluster.member(host).map(|member| member.shell.line(&[looks::command(&member.setup, look)])),
         ),
         Step::Status => vec![format!("quorate status{}", project.options)],
+        Step::Repeat => vec![format!("quorate doctor{}", project.options)],
         Step::Pod { host } => {
             let pod = cluster.facts.hosts.get(host).and_then(|report| report.pod.as_ref());
             let kubectl = cluster.facts.statefulset.iter().flat_map(|set| &set.kubectl).map(String::as_str);

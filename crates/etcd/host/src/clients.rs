@@ -130,6 +130,8 @@ pub struct Postgres {
     pub identifier: Option<u64>,
     /// The settings of its cluster as Patroni last saw them, as JSON.
     pub settings: Secret,
+    /// It has a process.
+    pub runs: bool,
     /// It runs as a primary.
     pub is_primary: bool,
     /// It runs, and the host receives a write-ahead log.
@@ -153,6 +155,49 @@ pub struct VipManager {
     pub service: Service,
     /// The release of the installed program.
     pub release: String,
+}
+
+/// Where a client logs, and what it asks.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct TracedClient {
+    /// Its unit.
+    pub unit: Option<String>,
+    /// The file to which it logs.
+    pub log: Option<String>,
+    /// The name of its static pod.
+    pub pod: Option<String>,
+    /// Its request, if that goes over HTTP.
+    pub request: Option<ClientRequest>,
+}
+
+/// The settings with which a client reads its keys.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ClientRequest {
+    /// Its endpoints.
+    pub urls: Vec<String>,
+    /// It uses the v2 API.
+    pub is_v2: bool,
+    /// Its key, or the prefix of its keys.
+    pub key: String,
+    /// The file with its CAs.
+    pub ca: Option<String>,
+    /// The file with its certificate.
+    pub certificate: Option<String>,
+    /// The file with the key of that.
+    pub private_key: Option<String>,
+    /// Its user in etcd, and the password.
+    pub login: Option<(String, Secret)>,
+    /// Its user on the host, unless that is root.
+    pub user: Option<String>,
+}
+
+/// What a client says, and is told.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ClientTrace {
+    /// An [excerpt](crate::excerpt::of_log) of its log.
+    pub log: crate::Reading<Vec<String>>,
+    /// Sentences about its settings, and about the answers to its request.
+    pub notes: Vec<String>,
 }
 
 /// An address with a port in a file.

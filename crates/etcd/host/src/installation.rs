@@ -21,6 +21,8 @@ pub struct Installation {
     pub addresses: Vec<IpAddr>,
     pub launchers: Vec<Launcher>,
     pub directories: Vec<Directory>,
+    /// Why there may be more launchers.
+    pub unread: Vec<crate::Unread>,
 }
 
 /// A unit, a container, a manifest, or a process without any of these.

@@ -2,18 +2,20 @@
 //!
 //! **[`Question`] → [`HostReport`].** A report has the parts that were asked for.
 //!
-//! **Invariants.** What could not be determined is `None` or empty, and never looks like "no". A report has no private
-//! key. It judges nothing.
+//! **Invariants.** What takes a program or a measurement is a [`Reading`], so that a failure never looks like "no". A report
+//! has no private key. It judges nothing.
 //!
 //! Not here: the examination (`crates/etcd/member/src/examiner`). The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show
 //! parts of a report, so the names of their fields are released.
 
 pub mod clients;
+pub mod excerpt;
 pub mod installation;
 pub mod log;
 pub mod member;
 pub mod params;
 pub mod question;
+mod reading;
 pub mod runtime;
 mod site;
 pub mod surroundings;
@@ -25,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 pub use question::Question;
 pub use quorate_quorum::id;
+pub use reading::{Reading, Unread};
 pub use runtime::Runtime;
 pub use site::Site;
 
@@ -59,6 +62,8 @@ pub struct HostReport {
     pub filters: Option<surroundings::Filters>,
     /// Patroni and vip-manager.
     pub postgres: Option<clients::PostgresClients>,
+    /// What a client that does not work says, and is told.
+    pub client: Option<clients::ClientTrace>,
     /// The endpoints in the files of clients.
     pub endpoints: Vec<clients::NamedEndpoint>,
     /// The connections to and from members.

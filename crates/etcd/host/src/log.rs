@@ -4,20 +4,36 @@
 
 use serde_json::Value as Json;
 
-/// The longest message, in characters.
-const LONGEST: usize = 300;
+use crate::excerpt::{is_complaint, last_distinct, printable};
+
+/// What etcd logs at its start for a variable that it ignores.
+pub const UNRECOGNIZED: &str = "unrecognized environment variable";
 
 /// The time of a line, whether etcd ended with it, and its message.
 pub type Line = (Option<f64>, bool, String);
 
-/// The last error in the log of a container. If that `has_ended` without such a message, its last line tells most.
+/// The last error in the log of a container. If that `has_ended` without such a message, its last lines tell most.
 pub fn last_error_in(log: &str, has_ended: bool) -> Option<String> {
     let lines: Vec<Line> = log.lines().filter_map(parse).collect();
     let is_removed = lines.iter().find(|(.., text)| text.contains("permanently removed"));
     let last = is_removed
-        .or(lines.last().filter(|_| has_ended))
+        .or(lines
+            .iter()
+            .rev()
+            .take(5)
+            .find(|(.., text)| is_complaint(text))
+            .or(lines.last())
+            .filter(|_| has_ended))
         .map(|(.., text)| text.replace(char::is_control, " "));
     last_fatal(lines).or(last)
+}
+
+/// The last distinct errors in a log.
+pub fn errors_in(log: &str) -> Vec<String> {
+    let lines: Vec<Line> = log.lines().filter_map(parse).collect();
+    last_distinct(
+        lines.iter().filter(|(_, fatal, text)| *fatal || is_complaint(text)).map(|(.., text)| text.as_str()),
+    )
 }
 
 /// The message with which a process that has printed this has ended.
@@ -48,8 +64,10 @@ pub fn parse(line: &str) -> Option<Line> {
     };
     let (fatal, message) = if let Ok(entry @ Json::Object(_)) = serde_json::from_str::<Json>(line) {
         time = time.or_else(|| timestamp(entry["ts"].as_str()?));
-        let parts: Vec<&str> =
-            ["msg", "error", "took"].iter().filter_map(|name| entry[name].as_str()).collect();
+        let parts: Vec<&str> = ["msg", "error", "took", "environment-variable"]
+            .iter()
+            .filter_map(|name| entry[name].as_str())
+            .collect();
         (
             entry["level"] == "fatal"
                 || entry["level"] == "panic"
@@ -74,6 +92,11 @@ pub fn parse(line: &str) -> Option<Line> {
             line.to_owned(),
         )
     };
+    // the value may be a password
+    let message = match message.split_once('=') {
+        Some((name, _)) if name.contains(UNRECOGNIZED) => name.to_owned(),
+        _ => message,
+    };
     // a probe of a port leaves a rejected connection
     let is_probe = message.contains("rejected connection")
         && (message.contains("EOF") || message.contains("reset by peer"));
@@ -81,8 +104,7 @@ pub fn parse(line: &str) -> Option<Line> {
         || line.starts_with([' ', '\t'])
         || message.contains("and used environment variable");
     let has_keys = message.replace(".key: ", "").contains("key:") || message.contains("request \"");
-    (fatal && !has_keys || !(is_probe || is_noise || has_keys))
-        .then(|| (time, fatal, message.chars().take(LONGEST).collect()))
+    (fatal && !has_keys || !(is_probe || is_noise || has_keys)).then(|| (time, fatal, printable(&message)))
 }
 
 #[cfg(test)]

@@ -86,6 +86,9 @@ pub struct MemberReport {
     pub is_unpacked: bool,
     /// The programs of an official release are installed.
     pub has_official_release: bool,
+    /// The folders with data that operations have moved aside, each with its bytes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub set_aside: Vec<(String, u64)>,
     /// Its pod, if that belongs to a StatefulSet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodReport>,
@@ -113,6 +116,12 @@ pub struct PodReport {
     pub last_line: Option<String>,
     /// Why Kubernetes does not start it, or ends it again.
     pub waits: Option<String>,
+    /// The failed probe, if it runs, and is not ready after the time that its probes allow.
+    #[serde(default)]
+    pub unready: Option<String>,
+    /// The last distinct errors of its containers, unless it answers and is ready.
+    #[serde(default)]
+    pub errors: Vec<String>,
 }
 
 /// Numbers that grow while a member works and does not answer.
@@ -122,6 +131,8 @@ pub struct Activity {
     pub received: Option<u64>,
     /// The bytes of the new store that a defragmentation is writing.
     pub rewritten: Option<u64>,
+    /// The bytes of the new store that a salvage is writing.
+    pub salvaged: Option<u64>,
     /// The last entry of the log that its store has.
     pub applied: Option<u64>,
     /// The last entry in its log.

@@ -25,6 +25,8 @@ pub struct Question {
     pub filters: bool,
     /// Find Patroni and vip-manager.
     pub postgres: bool,
+    /// Read the log of this client, and repeat its request.
+    pub client: Option<crate::clients::TracedClient>,
     /// Find the endpoints in the files that match these patterns.
     pub endpoints: Vec<String>,
     /// List the connections that have one of these ports.

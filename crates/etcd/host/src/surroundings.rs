@@ -6,6 +6,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::{Reading, Unread};
+
 /// The files on a host with which a client can connect to its member.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ClientFiles {
@@ -15,12 +17,12 @@ pub struct ClientFiles {
 }
 
 /// The surroundings of one member.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(default = "Surroundings::unasked")]
 pub struct Surroundings {
     /// When the first of kubeadm's other certificates expires, and its file.
     pub control_plane: Option<(i64, String)>,
-    pub log: Vec<Line>,
+    pub log: Reading<Vec<Line>>,
     pub access: Vec<Refusal>,
     pub disks: Vec<Disk>,
     pub program: Option<Executable>,
@@ -29,14 +31,50 @@ pub struct Surroundings {
     pub expired_clients: Vec<Certificate>,
     /// The seconds since the last change of its settings, its certificates or its program.
     pub edited: Option<f64>,
+    /// Those of its files that were written after its process had started.
+    pub newer: Vec<String>,
     pub listeners: Vec<Listener>,
     pub addresses: Vec<IpAddr>,
     pub has_chrony: bool,
-    pub load: Option<Load>,
+    pub load: Reading<Load>,
     pub peers: Vec<Probe>,
     pub ports: Vec<Probe>,
-    pub filters: Filters,
+    pub filters: Reading<Filters>,
     pub clock: Clock,
+}
+
+impl Surroundings {
+    /// Those of a host that has not measured them.
+    pub fn unknown(why: &Unread) -> Self {
+        Self {
+            log: Reading::Unknown(why.clone()),
+            load: Reading::Unknown(why.clone()),
+            filters: Reading::Unknown(why.clone()),
+            control_plane: None,
+            access: Vec::new(),
+            disks: Vec::new(),
+            program: None,
+            certificates: Vec::new(),
+            expired_clients: Vec::new(),
+            edited: None,
+            newer: Vec::new(),
+            listeners: Vec::new(),
+            addresses: Vec::new(),
+            has_chrony: false,
+            peers: Vec::new(),
+            ports: Vec::new(),
+            clock: Clock::default(),
+        }
+    }
+
+    pub fn unasked() -> Self {
+        Self::unknown(&Unread::Unavailable("it was not asked for".to_owned()))
+    }
+
+    /// Whether the fields that are no [`Reading`] say anything.
+    pub fn are_measured(&self) -> bool {
+        self.load.unread().is_none()
+    }
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

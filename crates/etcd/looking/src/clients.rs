@@ -16,6 +16,7 @@ mod reboot;
 mod review;
 pub mod script;
 pub mod secrets;
+mod traces;
 mod verify;
 
 pub use plan::plan;
@@ -34,7 +35,7 @@ use quorate_host::Question;
 use quorate_planner::clients::auth::AuthFacts;
 use quorate_planner::clients::endpoints::{ClientEndpoint, Keeper, is_loopback, name};
 use quorate_planner::clients::kubernetes::ApiServer;
-use quorate_planner::clients::{Clients, Patroni, Timer, WantedClients};
+use quorate_planner::clients::{Api, Clients, Patroni, Timer, WantedClients};
 use quorate_value::{Value, str_of};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -163,7 +164,15 @@ pub async fn inspect(context: &EtcdContext, cluster: &str, more: &[String], limi
     let mut inspected =
         Inspected { api_servers, listed: [&postgres[..], &others].concat(), ..Inspected::default() };
     for (host, answer) in hosts.iter().zip(answers) {
-        match answer.unwrap_or_else(|_| Ok(Instance::of_inventory(context, host).into_iter().collect())) {
+        let answer = match answer {
+            Ok(answer) => answer,
+            // A host that is only slow gets another try.
+            Err(_) if super::report::is_alive(context, host).await => {
+                Box::pin(Instance::inspect(context, host)).await
+            }
+            Err(_) => Ok(Instance::of_inventory(context, host).into_iter().collect()),
+        };
+        match answer {
             Ok(found) => {
                 inspected.instances.extend(found.into_iter().map(|it| (it, postgres.contains(host))));
             }
@@ -226,8 +235,10 @@ impl Inspected {
                 || clients.keys.get(&it.prefix).is_some_and(|keys| it.has_key_in(keys))
             {
                 clients.add(it, &known);
-            } else if self.listed.contains(&it.host) {
+            } else if self.listed.contains(&it.host) && it.api == Api::V3 {
                 clients.add_without_key(it);
+            } else if it.is_stuck() {
+                clients.strays.push(it.facts.clone());
             }
         }
         clients

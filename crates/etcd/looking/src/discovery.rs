@@ -76,9 +76,7 @@ impl Group {
 pub enum NothingFound {
     #[error("no member of etcd was found{0}")]
     NoMember(String),
-    #[error(
-        "no host could be examined{0}\nthe login needs root or sudo: -u USER sets it, and -K asks for the password of sudo"
-    )]
+    #[error("no host could be examined{0}")]
     NoHost(String),
 }
 
@@ -98,6 +96,14 @@ pub async fn from_hosts(context: &EtcdContext, given: &[String]) -> Result<Vec<G
         let visit = async |name: &String| {
             let host = Arc::new(Host::open(context, name).await?);
             let mut members = members_on(context, &host).await;
+            if let Some(why) = host.installation.unread.first().filter(|_| members.is_empty()) {
+                return Err(Unexamined {
+                    host: name.clone(),
+                    why: why.to_string(),
+                    shell: host.shell.clone(),
+                    is_up: true,
+                });
+            }
             join_all(members.iter_mut().map(Found::find_peers)).await;
             Ok::<_, Unexamined>((host, members))
         };
@@ -228,7 +234,16 @@ fn nothing_found(hosts: &[(String, Result<Arc<Host>, Unexamined>)]) -> NothingFo
     if hosts.iter().any(|(_, host)| host.is_ok()) {
         return NothingFound::NoMember(lines);
     }
-    NothingFound::NoHost(lines)
+    let has_logged_in = |host: &Unexamined| {
+        host.is_up
+            && ["docker", "podman", "systemctl", "the host answers"].iter().any(|it| host.why.starts_with(it))
+    };
+    if hosts.iter().all(|(_, host)| host.as_ref().is_err_and(has_logged_in)) {
+        return NothingFound::NoHost(lines);
+    }
+    NothingFound::NoHost(
+        lines + "\nthe login needs root or sudo: -u USER sets it, and -K asks for the password of sudo",
+    )
 }
 
 /// The members on a host, each with a client's certificate from there, or else with that of the operator.

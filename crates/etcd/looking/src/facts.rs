@@ -221,7 +221,11 @@ async fn examine(
     let mut facts = if let Some(earlier) = reports.and_then(|it| it.recall(&asked)) {
         earlier?
     } else {
-        let report = Box::pin(report::ask(context, host, question, limit)).await;
+        let ask = |limit| Box::pin(report::ask(context, host, question.clone(), limit));
+        let report = match ask(limit).await {
+            Err(report::NoReport::Slow(_)) if depth == Depth::Settings => ask(2 * limit).await,
+            first => first,
+        };
         let answer =
             report.map_err(|why| why.is_answer().then(|| cause(&why.to_string()))).and_then(|report| {
                 report.member.ok_or_else(|| Some("its data cannot be read without root".to_owned()))

@@ -15,11 +15,13 @@ pub mod pods;
 pub mod preview;
 pub mod probe;
 pub mod reach;
+pub mod record;
 pub mod report;
 pub mod routes;
 pub mod salvage;
 pub mod senders;
 pub mod session;
+pub mod transfer;
 pub mod trial;
 pub mod wait;
 

@@ -79,7 +79,27 @@ pub async fn ask(
     }
 }
 
-/// The same from a helper that runs already.
+/// Whether a helper runs on the host, and answers.
+pub async fn is_alive(context: &EtcdContext, host: &str) -> bool {
+    let Some(link) = context.run.pool.running(host) else { return false };
+    over(&link, Question::default(), SIGN_OF_LIFE).await.is_ok()
+}
+
+/// Waits for work on a host. After the `limit`, it gets three times as much again, if the helper still answers.
+pub async fn patiently<T>(
+    link: &Link,
+    limit: Duration,
+    work: impl Future<Output = T>,
+) -> Result<T, NoReport> {
+    let mut work = Box::pin(work);
+    if let Ok(result) = tokio::time::timeout(limit, &mut work).await {
+        return Ok(result);
+    }
+    over(link, Question::default(), SIGN_OF_LIFE).await.map_err(|_| NoReport::Late(limit))?;
+    tokio::time::timeout(3 * limit, work).await.map_err(|_| NoReport::Slow(4 * limit))
+}
+
+/// The report of a helper that runs already.
 pub async fn over(link: &Link, question: Question, limit: Duration) -> Result<Box<HostReport>, NoReport> {
     // the parser's message could quote a password
     let invalid = |_| NoReport::Failed("its answer was not understood".to_owned());

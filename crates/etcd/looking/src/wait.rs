@@ -214,7 +214,7 @@ impl Progress {
         if receives {
             Some(format!(
                 "receives the store: {}",
-                transfer(now.received?, leader.store, now.received? - had?, since)
+                crate::transfer::describe(now.received?, leader.store, now.received? - had?, since)
             ))
         } else if rewrites {
             Some(format!("writes its new store: {} MiB", now.rewritten? >> 20))
@@ -223,21 +223,6 @@ impl Progress {
         } else {
             loads.then(|| "reads its store".to_owned())
         }
-    }
-}
-
-/// Describes a transfer of which `done` bytes have arrived, the last `gained` ones in this `time`.
-pub fn transfer(done: u64, total: Option<u64>, gained: u64, time: Duration) -> String {
-    let rate = gained.max(1) as f64 / time.as_secs_f64();
-    let speed = format!("{:.1} MiB/s", rate / f64::from(1 << 20));
-    match total.filter(|total| *total >= done) {
-        Some(total) => format!(
-            "{} of {} MiB, {speed}, {:.0} s left",
-            done >> 20,
-            total >> 20,
-            (total - done) as f64 / rate
-        ),
-        None => format!("{} MiB, {speed}", done >> 20),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The one examiner of a host: it answers a [`Question`] about etcd and its clients with a [`HostReport`].
 //!
-//! **Invariants.** Nothing is written. A part that cannot be determined is `None` or empty, and does not fail the others.
+//! **Invariants.** Nothing is written. A part that cannot be determined says so, and does not fail the others.
 //!
 //! Not here: any judgement. The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show parts of a report.
 
@@ -23,11 +23,11 @@ pub(crate) mod shared;
 pub(crate) mod site;
 
 use member::Presence;
-use process::{Process, entries, file_name, now, output, text};
+use process::{Process, answer, entries, file_name, now, output, text};
 use quorate_host::Runtime;
 use quorate_host::question::Measuring;
 use quorate_host::surroundings::{Clock, Surroundings};
-use quorate_host::{HostReport, Question};
+use quorate_host::{HostReport, Question, Reading};
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
@@ -52,7 +52,7 @@ impl Module for Examiner {
     }
 }
 
-/// Answers a question. Only a container's engine that fails is an error.
+/// Answers a question. It is an error if the state of a member or a client cannot be read at all.
 pub(crate) fn examine(ctx: &Ctx, question: &Question) -> Result<HostReport, Failure> {
     let presence = |member: &quorate_host::question::Member| {
         let process = Args::new(dict! {"runtime" => member.runtime.name(), "name" => &member.name}, &SPEC);
@@ -72,8 +72,13 @@ pub(crate) fn examine(ctx: &Ctx, question: &Question) -> Result<HostReport, Fail
         client_files: certificates::client(&question.client_files),
         certificates: question.certificates.iter().filter_map(certificates::describe).collect(),
         ports: network::probe(&question.ports, 1),
-        filters: question.filters.then(|| network::filters(ctx)),
-        postgres: question.postgres.then(|| clients::postgres(ctx)),
+        filters: question.filters.then(|| network::filters(ctx)).and_then(Reading::into_seen),
+        postgres: question
+            .postgres
+            .then(|| clients::postgres(ctx))
+            .transpose()
+            .map_err(|why| Failure::new(why.to_string()))?,
+        client: question.client.as_ref().map(|client| clients::trace(ctx, client)),
         endpoints: clients::endpoints(&question.endpoints),
         connections: (!question.connections.is_empty()).then(|| clients::connections(&question.connections)),
         pem_files: question.pem_files.iter().filter_map(pem_file).collect(),
@@ -94,11 +99,16 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
     let runtime = wanted.runtime;
     let own = wanted.sources.iter().chain(&wanted.reads).chain(&wanted.program);
     std::thread::scope(|scope| {
-        let load = scope.spawn(|| load::measure(wanted.pid?, store.as_deref(), window).into());
+        let load = scope.spawn(|| {
+            wanted
+                .pid
+                .map_or(Reading::Absent, |pid| Reading::Seen(load::measure(pid, store.as_deref(), window)))
+        });
         let peers = scope.spawn(|| network::probe(&wanted.peers, window.as_secs().min(10) as u32 * 4));
         let ports = scope.spawn(|| network::probe(&wanted.ports, 1));
         Surroundings {
             log: log::read(ctx, wanted, began),
+            newer: wanted.pid.map(|pid| files::newer(own.clone(), Process(pid))).unwrap_or_default(),
             edited: files::last_change(own).map(|at| began - at),
             expired_clients: certificates::expired_clients(&wanted.certificates),
             access: files::access(wanted.user.as_deref(), &wanted.groups, data, &wanted.reads),
@@ -109,10 +119,10 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
             addresses: network::addresses(),
             control_plane: crate::kubeadm::first_end().filter(|_| runtime == Some(Runtime::StaticPod)),
             has_chrony: ctx.which("chronyc").is_some(),
-            load: load.join().unwrap_or_default(),
+            load: load.join().unwrap_or_else(|_| Reading::unfinished("the measurement has failed")),
             peers: peers.join().unwrap_or_default(),
             ports: ports.join().unwrap_or_default(),
-            filters: runtime.map(|_| network::filters(ctx)).unwrap_or_default(),
+            filters: runtime.map_or_else(Reading::unasked, |_| network::filters(ctx)),
             clock: Clock { sent: wanted.sent, began, ended: now() },
         }
     })

@@ -48,6 +48,8 @@ pub struct Clients {
     pub unlisted: Vec<Unlisted>,
     /// Programs that run on the hosts of clients, and have no way to the cluster.
     pub astray: Vec<Astray>,
+    /// Patronis on the inspected hosts that do not work, and have no endpoint of a member.
+    pub strays: Vec<Patroni>,
     /// The keys of each PostgreSQL cluster, by their prefix. A cluster whose keys could not be read is missing.
     pub keys: BTreeMap<String, ClusterKeys>,
     /// The API servers of Kubernetes that use the cluster, and whose hosts answer.
@@ -61,7 +63,7 @@ pub struct Clients {
 }
 
 /// A Patroni of which only its key is known.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Unlisted {
     /// The name of the key.
     pub key: String,
@@ -170,6 +172,8 @@ pub struct Patroni {
     pub process: Option<u32>,
     /// When its certificate was written, in seconds since 1970.
     pub certified: Option<i64>,
+    /// Its data directory is known, and no PostgreSQL runs there.
+    pub is_idle: bool,
     /// PostgreSQL runs as a primary.
     pub primary: bool,
     /// PostgreSQL receives the log of another instance.
@@ -229,6 +233,11 @@ impl Patroni {
     /// Whether its process runs.
     pub fn runs(&self) -> bool {
         self.state == UnitState::Running
+    }
+
+    /// Whether its host shows that it does not look after a PostgreSQL, although it is meant to.
+    pub fn is_stuck(&self) -> bool {
+        self.state == UnitState::Failed || self.runs() && (self.is_idle || self.waits.is_some())
     }
 
     /// The endpoints of a cluster to which these endpoints lead from its host.

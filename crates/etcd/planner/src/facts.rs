@@ -28,10 +28,8 @@ pub struct Facts {
     /// The StatefulSet, if the members are its pods.
     pub statefulset: Option<crate::SetFacts>,
     /// The hosts whose members trust none of the CAs on the controller.
-    #[serde(skip)]
     pub distrusting: BTreeSet<String>,
     /// What the steps of an upgrade have found out about each host.
-    #[serde(skip)]
     pub offers: BTreeMap<String, Offer>,
     /// `quorate doctor` has looked for the causes that these facts do not show, so no advice refers to it for them.
     pub is_diagnosed: bool,
@@ -194,7 +192,7 @@ impl Health {
 }
 
 /// The releases that a host has, and can get.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Offer {
     /// The release that its member would run after an upgrade without an installation.
     pub installed: Option<Release>,

@@ -157,6 +157,11 @@ impl State<'_> {
                 }
                 continue;
             };
+            // An alarm fails the usual probes, and has its own cure.
+            let is_unexplained = entry.is_healthy() && !self.corrupt && !self.facts.cluster.no_space;
+            if let Some(why) = host.pod().and_then(|pod| pod.unready.clone()).filter(|_| is_unexplained) {
+                reasons.push(crate::PodTrouble::NotReady { host: host.name(), why }.into());
+            }
             if host.data == Data::Own {
                 reasons.extend(self.check_start(host, false).err());
                 let founds_alone = host.facts.is_some_and(|it| it.next_start.founds_alone);

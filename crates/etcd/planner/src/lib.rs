@@ -24,6 +24,7 @@ mod advice;
 pub mod certificates;
 pub mod clients;
 mod cure;
+mod decision;
 mod doubt;
 mod due;
 pub mod facts;
@@ -46,6 +47,7 @@ mod turns;
 pub mod urls;
 
 pub use cure::{Advice, Cure, advise};
+pub use decision::{Decision, Explanation};
 pub use doubt::{Doubt, Evidence, OtherData};
 pub use due::{DEFAULT_QUOTA, Due, Limits, larger_quota};
 pub use facts::Facts;

@@ -11,7 +11,7 @@ use crate::{Facts, Finding, Inventory, Plan, Precaution, Reason, Request, Step, 
 const MAX_REPEATS: usize = 4;
 
 /// A request, and the steps that were carried out for it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Operation {
     request: Request,
     done: Vec<Step>,

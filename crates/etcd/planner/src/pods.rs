@@ -33,6 +33,7 @@ pub struct SetFacts {
 pub enum PodTrouble {
     Held(String),
     Waits { host: String, why: String },
+    NotReady { host: String, why: String },
     Apart(Vec<String>),
     Damaged(Vec<(String, String)>),
     NoSalvage,
@@ -57,6 +58,7 @@ impl fmt::Display for PodTrouble {
                 format!("a run of Quorate holds the pod of {host}. If that run was interrupted, the same command finishes it")
             }
             Self::Waits { host, why } => format!("Kubernetes does not run the member of {host}: {why}"),
+            Self::NotReady { host, why } => format!("the pod of {host} is not ready, so its Service sends no client to it: {why}"),
             Self::Apart(hosts) => format!(
                 "the pods form two clusters, and a Service sends clients to both: {} did not join the others",
                 hosts.join(", ")
@@ -113,7 +115,10 @@ impl fmt::Display for PodTrouble {
 impl PodTrouble {
     pub(crate) fn hosts(&self) -> Vec<String> {
         match self {
-            Self::Held(host) | Self::Waits { host, .. } | Self::LosesData(host) => vec![host.clone()],
+            Self::Held(host)
+            | Self::Waits { host, .. }
+            | Self::NotReady { host, .. }
+            | Self::LosesData(host) => vec![host.clone()],
             Self::Apart(hosts) => hosts.clone(),
             Self::Damaged(all) => all.iter().map(|(host, _)| host.clone()).collect(),
             Self::NoSalvage
@@ -126,7 +131,10 @@ impl PodTrouble {
     }
 
     pub(crate) fn is_acute(&self) -> bool {
-        matches!(self, Self::Held(_) | Self::Waits { .. } | Self::Apart(_) | Self::Damaged(_))
+        matches!(
+            self,
+            Self::Held(_) | Self::Waits { .. } | Self::NotReady { .. } | Self::Apart(_) | Self::Damaged(_)
+        )
     }
 
     /// Its cure, if a report cannot know what that will find.

@@ -9,7 +9,7 @@ use crate::facts::StoredAlarms;
 use crate::id::MemberId;
 
 /// An operation on a cluster. Hosts are names of the inventory.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Request {
     /// Make each host a healthy member. A member that has lost its data is not replaced.
     Add {
@@ -72,7 +72,7 @@ pub enum Request {
 }
 
 /// The request to restore a snapshot.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Restore {
     /// The snapshot.
     pub snapshot: Snapshot,
@@ -95,7 +95,7 @@ pub struct Restore {
 }
 
 /// What a restore means besides the loss of later writes.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Circumstances {
     /// The peer addresses of the snapshot's cluster, if that is another one.
     pub foreign: Vec<String>,
@@ -108,7 +108,7 @@ pub struct Circumstances {
 }
 
 /// Whether the project has the keys that the clients of a snapshot's cluster trust.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum ProjectKeys {
     /// It has them, or needs none.
     #[default]
@@ -126,7 +126,7 @@ pub enum ProjectKeys {
 }
 
 /// A snapshot whose hash was verified.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Snapshot {
     /// Its path, as a word of a command.
     pub file: String,

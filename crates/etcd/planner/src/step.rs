@@ -37,7 +37,7 @@ pub enum Precaution {
 }
 
 /// One step. A `String` is the name of a host in the inventory.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Step {
     /// Create a cluster on these hosts.
     Create(Vec<String>),
@@ -154,7 +154,7 @@ pub enum Step {
 }
 
 /// Why a member is removed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Removal {
     /// The user has named it.
     Requested,

@@ -5,8 +5,9 @@
 //! **Invariant:** the proxy listens in a folder that only this user can enter, and ends with this process, also after a kill.
 
 use quorate_etcd::http::{Connection, HttpAnswer};
-use std::path::PathBuf;
-use std::time::Duration;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use quorate_connect::Channel;
 use quorate_connect::kubectl::KubectlOptions;
@@ -18,6 +19,8 @@ use crate::{Error, Result, is_name, one_line, text};
 
 /// The time for an answer.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+/// The same once a plug-in of kubectl has asked the user to log in.
+const FOR_LOGIN: Duration = Duration::from_mins(5);
 /// The most bytes of an answer.
 const LARGEST: usize = 64 << 20;
 /// Runs its arguments until its own standard input ends. The proxy logs each failed request, and nobody reads that later.
@@ -27,40 +30,81 @@ const WHILE_WE_RUN: &str =
 pub(crate) struct Api {
     pub(crate) options: KubectlOptions,
     pub(crate) namespace: String,
+    /// The kubeconfig has `proxy-url`, which `kubectl proxy` ignores for forwarded ports.
+    pub(crate) is_behind_proxy: bool,
     socket: PathBuf,
+    /// The lines of plug-ins that the user was shown.
+    shown: std::sync::Mutex<usize>,
     _input: tokio::sync::Mutex<Channel>,
 }
 
 impl Api {
     pub(crate) async fn start(options: &KubectlOptions) -> Result<Self> {
-        let namespace = match options.namespace() {
-            Some(name) => name.to_owned(),
-            None => setting(options, "{..namespace}").await.unwrap_or_else(|| "default".to_owned()),
-        };
+        let context =
+            setting(options, "{..namespace}|{..cluster.server}|{..cluster.proxy-url}|{..user.exec.command}")
+                .await;
+        let mut parts = context
+            .as_deref()
+            .unwrap_or_default()
+            .split('|')
+            .map(|part| Some(part).filter(|it| !it.is_empty()));
+        let [namespace, server, proxy, plugin] = std::array::from_fn(|_| parts.next().flatten());
+        let namespace = options.namespace().or(namespace).unwrap_or("default").to_owned();
         if !is_name(&namespace) {
             return Err(Error::Failed(format!("`{}` is not the name of a namespace", one_line(&namespace))));
         }
-        let failed = |error: &dyn std::fmt::Display| Error::NoServer(error.to_string());
-        let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
-        let folder = tempfile::Builder::new().prefix("quorate-").permissions(private).tempdir();
-        let folder = folder.map_err(|error| failed(&error))?.keep();
-        let socket = folder.join("api");
-        let shell = ["sh", "-c", WHILE_WE_RUN, "sh", &folder.to_string_lossy()].map(str::to_owned);
-        let at = format!("--unix-socket={}", socket.display());
-        let words = [&shell[..], &options.command(&["proxy", &at, "--reject-paths=^$"])].concat();
-        let mut channel = options.spawn(&words).map_err(|error| failed(&error))?;
-        let mut first = String::new();
-        BufReader::new(&mut channel.stdout).read_line(&mut first).await.map_err(|error| failed(&error))?;
-        if first.is_empty() {
-            let log = std::fs::read_to_string(folder.join("log")).unwrap_or_default();
-            return Err(Error::NoServer(match log.lines().last().unwrap_or("it has ended") {
-                line if line.ends_with("kubectl: not found") => {
-                    "it is not installed, or not in PATH".to_owned()
-                }
-                line => one_line(line),
-            }));
+
+        // The proxy runs in the background, where a plug-in cannot read from the terminal.
+        if plugin.is_some() && std::io::IsTerminal::is_terminal(&std::io::stdin()) {
+            options.on_terminal(&["get", "--raw=/version"]).await;
         }
-        Ok(Self { options: options.clone(), namespace, socket, _input: channel.into() })
+
+        let folder = private_folder()?;
+        let socket = folder.join("api");
+        let at = format!("--unix-socket={}", socket.display());
+        let mut words = vec!["proxy", &at, "--reject-paths=^$"];
+        let has_path = server.is_some_and(|url| url.trim_end_matches('/').matches('/').count() > 2);
+        words.extend(has_path.then_some("--append-server-path"));
+
+        let (channel, _) = in_background(options, &folder, &words).await?;
+        let is_behind_proxy = proxy.is_some();
+        Ok(Self {
+            options: options.clone(),
+            namespace,
+            is_behind_proxy,
+            socket,
+            shown: 0.into(),
+            _input: channel.into(),
+        })
+    }
+
+    /// Waits for an answer. What a plug-in prints meanwhile, such as a code for a login, is shown, and extends the wait.
+    async fn patiently<T>(&self, exchange: impl Future<Output = T>) -> Result<T> {
+        let (began, mut exchange, mut limit) = (Instant::now(), std::pin::pin!(exchange), PATIENCE);
+        while began.elapsed() < limit {
+            if let Ok(answer) = tokio::time::timeout(Duration::from_secs(1), &mut exchange).await {
+                return Ok(answer);
+            }
+            if self.show_prompts() {
+                limit = FOR_LOGIN;
+            }
+        }
+        Err(Error::NoServer(format!("no answer within {} s", limit.as_secs())))
+    }
+
+    /// Returns whether there has been any.
+    fn show_prompts(&self) -> bool {
+        // kubectl's own lines look like `E0101 12:00:00.000000 7 proxy_server.go:147] …`
+        let log = std::fs::read_to_string(self.socket.with_file_name("log")).unwrap_or_default();
+        let prompts =
+            log.lines().filter(|line| !line.contains(".go:") && !line.starts_with(char::is_numeric));
+
+        let mut shown = self.shown.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        for line in prompts.skip(*shown) {
+            writeln!(std::io::stderr(), "kubectl: {}", line.replace(char::is_control, " ")).ok();
+            *shown += 1;
+        }
+        *shown > 0
     }
 
     pub(crate) async fn connect(&self) -> Result<UnixStream> {
@@ -75,7 +119,12 @@ impl Api {
 
     /// An object; `None` if it does not exist.
     pub(crate) async fn get(&self, resource: &str) -> Result<Option<Json>> {
-        match self.send("GET", resource, &Json::Null).await {
+        let send = || Box::pin(self.send("GET", resource, &Json::Null));
+        let answer = match send().await {
+            Err(Error::NoServer(_) | Error::Refused(429 | 500.., _)) => send().await,
+            first => first,
+        };
+        match answer {
             Ok(body) => {
                 serde_json::from_slice(&body).map_err(|_| Error::NoServer("its answer is no JSON".to_owned()))
             }
@@ -105,8 +154,7 @@ impl Api {
 
         let stream = self.connect().await?;
         let exchange = async { Connection::on(stream).await?.send(request?, LARGEST).await };
-        let late = |_| Error::NoServer(format!("no answer within {} s", PATIENCE.as_secs()));
-        let answer = tokio::time::timeout(PATIENCE, exchange).await.map_err(late)?;
+        let answer = self.patiently(exchange).await?;
 
         let HttpAnswer { status, body, .. } = answer.map_err(|error| Error::NoServer(error.to_string()))?;
         if (200..300).contains(&status) {
@@ -147,6 +195,36 @@ impl Api {
         };
         Error::Forbidden { verb, resource, namespace: self.namespace.clone() }
     }
+}
+
+pub(crate) fn private_folder() -> Result<PathBuf> {
+    let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+    let folder = tempfile::Builder::new().prefix("quorate-").permissions(private).tempdir();
+    Ok(folder.map_err(|error| Error::NoServer(error.to_string()))?.keep())
+}
+
+/// Starts kubectl, and returns its first line. It logs to the file `log` in the folder. Both end with the channel.
+pub(crate) async fn in_background(
+    options: &KubectlOptions,
+    folder: &Path,
+    words: &[&str],
+) -> Result<(Channel, String)> {
+    let failed = |error: &dyn std::fmt::Display| Error::NoServer(error.to_string());
+    let shell = ["sh", "-c", WHILE_WE_RUN, "sh", &folder.to_string_lossy()].map(str::to_owned);
+    let mut channel =
+        options.spawn(&[&shell[..], &options.command(words)].concat()).map_err(|error| failed(&error))?;
+
+    let mut first = String::new();
+    BufReader::new(&mut channel.stdout).read_line(&mut first).await.map_err(|error| failed(&error))?;
+    if !first.is_empty() {
+        return Ok((channel, first));
+    }
+
+    let log = std::fs::read_to_string(folder.join("log")).unwrap_or_default();
+    Err(Error::NoServer(match log.lines().last().unwrap_or("it has ended") {
+        line if line.ends_with("kubectl: not found") => "it is not installed, or not in PATH".to_owned(),
+        line => one_line(line),
+    }))
 }
 
 /// A value of the context that kubectl uses, by its JSON path.

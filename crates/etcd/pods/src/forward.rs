@@ -1,4 +1,5 @@
-//! Connections to the ports of pods, as `kubectl port-forward` makes them, but without a port on the controller.
+//! Connections to the ports of pods, as `kubectl port-forward` makes them, but without a port on the controller. That
+//! command itself takes over on a way that the proxy cannot use.
 //!
 //! **Invariant:** [`Error::Closed`] means that the pod's own network has refused the connection, or that its container
 //! does not run.
@@ -13,6 +14,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::{self, Message};
 
+use crate::api::{in_background, private_folder};
 use crate::{Error, Result, Set, one_line};
 
 /// The node says nothing about a connection that it has made, and reports a refusal a moment after its answer.
@@ -31,6 +33,10 @@ impl Set {
     /// Connects to a port at the loopback address of a member's pod.
     pub async fn connect(&self, name: &str, port: u16) -> Result<BoxStream> {
         let pod = self.running(name).await?.filter(|pod| pod.started().is_some()).ok_or(Error::Closed)?;
+        if self.api.is_behind_proxy {
+            return Box::pin(self.connect_by_kubectl(pod.name(), port)).await;
+        }
+
         let key = (pod.container_id(), port);
         let resource = format!("pods/{}/portforward?ports={port}", pod.name());
         let url = format!("ws://localhost{}", self.api.path(&resource)).parse();
@@ -40,19 +46,22 @@ impl Set {
             request.with_sub_protocol("v4.channel.k8s.io"),
             self.api.connect().await?,
         );
-        let opened =
-            match tokio::time::timeout(if pod.is_ready() { FOR_LIVE_NODE } else { FOR_NODE }, opened).await {
-                Ok(Ok((socket, _))) => Ok(socket),
-                Ok(Err(tungstenite::Error::Http(answer))) => {
-                    let body = answer.body().as_deref().unwrap_or_default();
-                    match self.api.refusal("GET", &resource, answer.status().as_u16(), body) {
-                        forbidden @ Error::Forbidden { .. } => return Err(forbidden),
-                        other => Err(format!("its node {} forwards no connection ({other})", pod.node())),
-                    }
+        let opened = match tokio::time::timeout(if pod.is_ready() { FOR_LIVE_NODE } else { FOR_NODE }, opened)
+            .await
+        {
+            Ok(Ok((socket, _))) => Ok(socket),
+            Ok(Err(tungstenite::Error::Http(answer))) => {
+                let body = answer.body().as_deref().unwrap_or_default();
+                match self.api.refusal("GET", &resource, answer.status().as_u16(), body) {
+                    forbidden @ Error::Forbidden { .. } => return Err(forbidden),
+                    // a gateway may know only SPDY
+                    _ if pod.is_ready() => return Box::pin(self.connect_by_kubectl(pod.name(), port)).await,
+                    other => Err(format!("its node {} forwards no connection ({other})", pod.node())),
                 }
-                Ok(Err(other)) => return Err(Error::NoServer(other.to_string())),
-                Err(_) => Err(format!("its node {} does not answer", pod.node())),
-            };
+            }
+            Ok(Err(other)) => return Err(Error::NoServer(other.to_string())),
+            Err(_) => Err(format!("its node {} does not answer", pod.node())),
+        };
         let mut socket = match opened {
             Ok(socket) => socket,
             Err(why) => {
@@ -76,6 +85,28 @@ impl Set {
             if relay(socket, ours, first).await.is_err() {
                 memory.lock().unwrap_or_else(std::sync::PoisonError::into_inner).open_ports.remove(&key);
             }
+        });
+        Ok(Box::new(theirs))
+    }
+
+    async fn connect_by_kubectl(&self, pod: &str, port: u16) -> Result<BoxStream> {
+        let folder = private_folder()?;
+        let words = ["port-forward", "--address=127.0.0.1", &format!("pod/{pod}"), &format!(":{port}")];
+        let (kubectl, line) = in_background(&self.api.options, &folder, &words).await?;
+        let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:")).unwrap_or_default();
+        let mut stream = tokio::net::TcpStream::connect(address)
+            .await
+            .map_err(|error| Error::Failed(error.to_string()))?;
+
+        tokio::time::sleep(FOR_REFUSAL).await;
+        if std::fs::read_to_string(folder.join("log")).is_ok_and(|log| log.contains("connection refused")) {
+            return Err(Error::Closed);
+        }
+
+        let (mut ours, theirs) = tokio::io::duplex(4 * PIECE);
+        tokio::spawn(async move {
+            tokio::io::copy_bidirectional(&mut ours, &mut stream).await.ok();
+            drop(kubectl);
         });
         Ok(Box::new(theirs))
     }

@@ -19,8 +19,12 @@ impl Set {
         let Some(pod) = self.running(name).await? else {
             return Ok(Some(Unready { why: "it does not exist".to_owned(), delay: Duration::ZERO }));
         };
+        Ok(self.readiness_of(&pod).await)
+    }
+
+    pub(crate) async fn readiness_of(&self, pod: &Pod) -> Option<Unready> {
         if pod.is_ready() {
-            return Ok(None);
+            return None;
         }
 
         let probes = items(&pod.json["spec"]["containers"])
@@ -28,8 +32,11 @@ impl Set {
             .flat_map(|it| [&it["startupProbe"], &it["readinessProbe"]]);
         let seconds = probes.flat_map(|probe| [&probe["initialDelaySeconds"], &probe["periodSeconds"]]);
         let delay = Duration::from_secs(seconds.filter_map(serde_json::Value::as_u64).sum());
-        let why = self.warnings(&pod).await.pop().unwrap_or_else(|| "no probe has succeeded yet".to_owned());
-        Ok(Some(Unready { why, delay }))
+        let why = self.warnings(pod).await.into_iter().max_by_key(|warning| warning.contains("probe"));
+        Some(Unready {
+            why: why.unwrap_or_else(|| "no event of a failed probe can be seen".to_owned()),
+            delay,
+        })
     }
 
     /// What to do if the node of a member is lost, after a full stop. That discards its volume, so it is empty unless

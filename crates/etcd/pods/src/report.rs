@@ -82,7 +82,10 @@ impl Set {
         let damage = said(&DAMAGED).filter(|_| !is_empty);
         let lives_in_pod =
             |mount| ["emptyDir", "ephemeral"].iter().any(|kind| !member.pod.volume(mount)[kind].is_null());
+        let (unready, errors) = self.complaints(pod.as_ref(), answers, now).await;
         let report = PodReport {
+            unready,
+            errors,
             name: pod.as_ref().map_or(name, Pod::name).to_owned(),
             is_held,
             is_removed,
@@ -109,6 +112,20 @@ impl Set {
             last_error,
             ..MemberReport::default()
         })
+    }
+
+    /// [`PodReport::unready`] and [`PodReport::errors`].
+    async fn complaints(&self, pod: Option<&Pod>, answers: bool, now: i64) -> (Option<String>, Vec<String>) {
+        let Some(pod) = pod.filter(|pod| !(pod.is_deleted() || answers && pod.is_ready())) else {
+            return (None, Vec::new());
+        };
+        let age = pod.started().map_or(0, |started| now - started - YOUNG).max(0).unsigned_abs();
+        let unready = self.readiness_of(pod).await.filter(|unready| age > unready.delay.as_secs());
+
+        // The last container that has ended comes last, since it tells most.
+        let present = if pod.started().is_some() { self.log(pod, false).await.ok() } else { None };
+        let log: String = present.into_iter().chain(self.last_log(pod).await.ok()).collect();
+        (unready.map(|unready| unready.why), quorate_host::log::errors_in(&log))
     }
 
     /// Bitnami's `disasterRecovery.enabled`. A pod that is being deleted comes back as the StatefulSet now describes it.

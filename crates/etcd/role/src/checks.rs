@@ -24,7 +24,7 @@ pub(crate) fn inventory_refusal(vars: &Vars<'_>) -> Result<String> {
             lost.join(", ")
         ));
     }
-    let checks: [Check; 12] = [
+    let checks: [Check; 13] = [
         numbers,
         init,
         runtime,

@@ -56,6 +56,11 @@ impl Refusal {
     }
 }
 
+/// Whether the reason of an [inconclusive](Trial::Inconclusive) trial is a time limit, so that another one may succeed.
+pub fn is_late(why: &str) -> bool {
+    why.contains(" within ")
+}
+
 /// The warning about an [inconclusive](Trial::Inconclusive) trial.
 pub fn doubt(why: &str) -> String {
     format!("a trial start of etcd proves nothing, since {}", why.replace(char::is_control, " "))

@@ -12,7 +12,8 @@ use quorate_etcd::{
     ClusterSpec, Endpoint, GuardPolicy, MemberCondition, MemberRole, Observation, SpecMember, TargetMember,
 };
 use quorate_host::question::Measuring;
-use quorate_host::{Question, Runtime};
+use quorate_host::surroundings::Surroundings;
+use quorate_host::{Question, Reading, Runtime, Unread};
 use quorate_looking::backups::{self, FOR_REPORT};
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::discovery::credentials::{self, Credentials};
@@ -33,6 +34,7 @@ use std::time::{Duration, Instant};
 
 /// Larger stores are not compared, since that slows the members down.
 const LARGEST_COMPARED: u64 = 256 << 20;
+const FOR_COMPARISON: Duration = Duration::from_secs(45);
 
 /// A cluster of the project.
 pub(super) async fn configured(context: &EtcdContext, of: &ConfiguredCluster, window: Duration) -> Cluster {
@@ -73,10 +75,12 @@ pub(super) async fn configured(context: &EtcdContext, of: &ConfiguredCluster, wi
     let project = quorate_doctor::Project { backup, backup_trouble, ..Default::default() };
     let inventory = backups.with_evidence(inventory::of(context, &of.cluster), (&facts, &seen), &reach).await;
     let keys = Vec::from_iter(quorate_looking::advice::lacking_keys(context, &of.cluster, &reach, &backups));
+    let clients = [keys, faults(&found, &clients::wanted(context, &of.cluster)), stale].concat();
     let cluster = Cluster {
         members,
         unexamined: group.unexamined,
-        clients: [keys, faults(&found, &clients::wanted(context, &of.cluster)), stale].concat(),
+        traces: Box::pin(inspected.traces(context, &clients)).await,
+        clients,
         facts,
         inventory,
         project,
@@ -137,6 +141,11 @@ pub(super) async fn found(context: &EtcdContext, group: Group, window: Duration)
         .filter(|failed| failed.is_up)
         .map(|failed| (failed.host.clone(), failed.why.clone()))
         .collect();
+    for silent in
+        group.members.iter().filter(|it| !facts.hosts.contains_key(&it.label) && it.setup.data().is_some())
+    {
+        facts.unexamined.insert(silent.label.clone(), "the host has not reported its data".to_owned());
+    }
     let hosts: Vec<String> =
         group.members.iter().map(|member| member.host.name.clone()).chain(group.idle.clone()).collect();
     let inspected = Box::pin(clients::inspect(context, &inventory.cluster, &hosts, PATIENCE)).await;
@@ -150,8 +159,9 @@ pub(super) async fn found(context: &EtcdContext, group: Group, window: Duration)
     let stale =
         Box::pin(client_files::of_hosts(context, &hosts, keeper)).await.stale(&reach.spec, &seen, &[]);
     let clients = [faults(&found, &WantedClients::default()), Stale::faults(&stale)].concat();
+    let traces = Box::pin(inspected.traces(context, &clients)).await;
     complete(
-        Cluster { members, clients, unexamined, facts, inventory, project, ..Cluster::default() },
+        Cluster { members, clients, traces, unexamined, facts, inventory, project, ..Cluster::default() },
         &group.members,
         &reach,
         &seen,
@@ -288,17 +298,12 @@ async fn complete(
             in_use: it.db_in_use,
         });
     }
-    if cluster.members.iter().filter_map(|it| it.status.as_ref()).all(|it| it.in_use < LARGEST_COMPARED) {
-        let differing =
-            tokio::time::timeout(Duration::from_secs(5), differing_voters(reach, seen)).await.ok().flatten();
-        // without a majority, each of them may be the right one
-        let differing = differing.filter(|all| all.len() * 2 < seen.voters().count()).unwrap_or_default();
-        cluster.differing =
-            differing.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label())).collect();
-    }
+    cluster.differing = compare(reach, seen).await;
     if cluster.is_store_full() {
         let progress = Progress::new("reading the keys");
-        cluster.contents = contents::of(reach, seen, &|bytes| progress.bytes(bytes)).await;
+        let contents = contents::of(reach, seen, &|bytes| progress.bytes(bytes)).await;
+        cluster.contents =
+            contents.map_or_else(|| Reading::unavailable("no snapshot could be read"), Reading::Seen);
     }
     cluster.now = jiff::Timestamp::now().as_second();
     let cures = quorate_doctor::settings_to_try(&cluster);
@@ -310,6 +315,32 @@ async fn complete(
     cluster
 }
 
+/// The members whose data differs from that of the majority.
+async fn compare(reach: &ClusterConnections, seen: &Observation) -> Reading<Vec<String>> {
+    if seen.voters().count() < 2 {
+        return Reading::Absent;
+    }
+    if seen.members.iter().filter_map(|it| it.status.as_ref()).any(|it| it.db_in_use >= LARGEST_COMPARED) {
+        return Reading::unavailable(format!(
+            "that slows down stores of over {} MiB",
+            LARGEST_COMPARED >> 20
+        ));
+    }
+
+    match tokio::time::timeout(FOR_COMPARISON, differing_voters(reach, seen)).await {
+        Err(_) => {
+            Reading::unfinished(format!("they have not answered within {} s", FOR_COMPARISON.as_secs()))
+        }
+        Ok(None) => Reading::unavailable("not all have returned a hash of the same revision"),
+        Ok(Some(all)) if all.len() * 2 >= seen.voters().count() => {
+            Reading::unfinished("their hashes differ, and no majority shows which data is right")
+        }
+        Ok(Some(all)) => Reading::Seen(
+            all.into_iter().filter_map(|id| Some(seen.find(&TargetMember::Id(id))?.label())).collect(),
+        ),
+    }
+}
+
 async fn measure(group: &Group, window: Duration) -> Vec<Member> {
     let now = || jiff::Timestamp::now().as_duration().as_secs_f64();
     let one = async |found: &Found| {
@@ -318,14 +349,12 @@ async fn measure(group: &Group, window: Duration) -> Vec<Member> {
             let question =
                 Question { surroundings: Some(measuring(group, found, window)), ..Question::default() };
             let report = found.host.ask(question, window + PATIENCE).await;
-            let warn = |why: &String| {
-                quorate_report::display::warning(&format!("{} was not measured: {why}", found.label));
-            };
-            let state = report.inspect_err(warn).ok().and_then(|report| report.surroundings);
-            (
-                state.as_ref().map(|it| (it.clock.ended - now(), it.clock.began - sent)),
-                state.unwrap_or_default(),
-            )
+            match report
+                .and_then(|report| report.surroundings.ok_or_else(|| "its answer is empty".to_owned()))
+            {
+                Ok(state) => (Some((state.clock.ended - now(), state.clock.began - sent)), state),
+                Err(why) => (None, Surroundings::unknown(&Unread::Unfinished(why))),
+            }
         };
         let ((clock, state), metrics) = tokio::join!(state, metrics(found, window));
         // after the measurements, which it would disturb
@@ -339,7 +368,8 @@ async fn measure(group: &Group, window: Duration) -> Vec<Member> {
             None => quorate_settings::trial::Trial::NotNeeded,
         };
         let (label, shell, setup) = (found.label.clone(), found.host.shell.clone(), found.setup.clone());
-        Member { label, shell, setup, state, metrics, status: None, clock, trial, cured: None }
+        let unread = found.host.installation.unread.clone();
+        Member { label, shell, setup, unread, state, metrics, status: None, clock, trial, cured: None }
     };
     join_all(group.members.iter().map(one)).await
 }
@@ -385,8 +415,10 @@ fn measuring(group: &Group, found: &Found, window: Duration) -> Measuring {
     }
 }
 
-async fn metrics(found: &Found, window: Duration) -> Option<Window> {
-    found.setup.pid()?;
+async fn metrics(found: &Found, window: Duration) -> Reading<Window> {
+    if found.setup.pid().is_none() {
+        return Reading::Absent;
+    }
     let (access, began) = (found.access(), Instant::now());
     let read = async |url: &Endpoint| {
         let answer = quorate_etcd::peer_http::get(url, &access, "/metrics")
@@ -399,7 +431,12 @@ async fn metrics(found: &Found, window: Duration) -> Option<Window> {
         let Some(before) = read(&url).await else { continue };
         let first = Instant::now();
         tokio::time::sleep(window.saturating_sub(began.elapsed()).max(window / 2)).await;
-        return Some(Window { before, after: read(&url).await?, seconds: first.elapsed().as_secs_f64() });
+        for _ in 0..2 {
+            if let Some(after) = read(&url).await {
+                return Reading::Seen(Window { before, after, seconds: first.elapsed().as_secs_f64() });
+            }
+        }
+        return Reading::unfinished(format!("{url} has stopped answering"));
     }
-    None
+    Reading::unavailable("no port of the member returns them")
 }

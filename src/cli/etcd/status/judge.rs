@@ -53,6 +53,7 @@ pub(super) struct ClusterStatus {
     pub(super) wrong_endpoints: Vec<ClientEndpoint>,
     /// Hosts that did not answer over ssh.
     pub(super) not_checked: Vec<NotChecked>,
+    pub(super) set_aside: Vec<SetAside>,
     pub(super) next: Vec<NextStep>,
     /// None of its hosts has ever had a member.
     #[serde(skip)]
@@ -99,6 +100,21 @@ pub(super) struct Backup {
 pub(super) struct NotChecked {
     pub(super) host: String,
     pub(super) why: String,
+}
+
+/// Former data that operations have left on a host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(super) struct SetAside {
+    pub(super) host: String,
+    pub(super) bytes: u64,
+    pub(super) paths: Vec<String>,
+}
+
+impl SetAside {
+    fn of((host, report): (&String, &MemberReport)) -> Option<Self> {
+        let (paths, sizes): (Vec<String>, Vec<u64>) = report.set_aside.iter().cloned().unzip();
+        (!paths.is_empty()).then(|| Self { host: host.clone(), bytes: sizes.iter().sum(), paths })
+    }
 }
 
 /// A next step for the user.
@@ -245,6 +261,7 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
             .unwrap_or_default(),
         wrong_endpoints,
         not_checked,
+        set_aside: facts.hosts.iter().filter_map(SetAside::of).collect(),
         next,
         absent,
     }

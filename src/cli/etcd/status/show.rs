@@ -96,6 +96,15 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
         let from = backup.other_container.as_ref().map(|name| format!(", but from the container {name}"));
         line("backup", &format!("{} ago, {}{}", age(backup.age), backup.file, from.unwrap_or_default()));
     }
+    for former in &cluster.set_aside {
+        let paths: Vec<String> = former.paths.iter().map(|path| quorate_value::quote::shell(path)).collect();
+        // While something is wrong, it may be the only good copy.
+        let lead =
+            if cluster.state == ClusterState::Ok { "; if it is not needed, run there: rm -r" } else { " in" };
+        let text =
+            format!("{} has {} of former data{lead} {}", former.host, size(former.bytes), paths.join(" "));
+        line("aside", &display::one_line(&text));
+    }
     for (label, text) in cluster.clients.lines() {
         line(label, &text);
     }

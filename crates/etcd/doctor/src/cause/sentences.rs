@@ -112,6 +112,10 @@ impl fmt::Display for Cause {
             Self::ClientExpired(path) => say!("{path} has expired, so the clients that use it are rejected"),
             Self::SeveralCertificates { have_expired: true } => say!("several certificates have expired"),
             Self::SeveralCertificates { .. } => say!("several certificates expire soon"),
+            Self::UnreadCa(path) => {
+                say!("{path} has changed since etcd started, and etcd reads its CAs only then")
+            }
+            Self::Unfinished => say!("the examination was not finished, so a fault may be hidden"),
             Self::Killed => say!("something kills etcd again and again"),
             Self::DataUnusable => say!("etcd is not running, and must not start with the data that it has"),
             Self::Exits { error } => say!("etcd ends with an error: {error}"),
@@ -120,9 +124,6 @@ impl fmt::Display for Cause {
                 say!("etcd is not running: its manifest was moved to {path}")
             }
             Self::Stopped(Stop::NoData) => say!("etcd is not running, and no host has data"),
-            Self::Stopped(Stop::CauseIsGone) => {
-                say!("etcd has ended with an error, whose cause seems to be gone")
-            }
             Self::Stopped(Stop::Unknown) => say!("etcd is not running, and its data is intact"),
             Self::DataLost => say!("its data is lost, so it must not start again as the same member"),
             Self::LogLost => say!("its write-ahead log is lost"),

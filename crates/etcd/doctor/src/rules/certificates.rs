@@ -2,6 +2,7 @@
 
 use quorate_host::Runtime;
 use quorate_host::surroundings::Certificate;
+use quorate_planner::facts::Health;
 use quorate_planner::{Cure, Kind};
 
 use super::obstacles::Obstacle;
@@ -15,11 +16,31 @@ use crate::units::{DAY, date};
 /// etcd reads its certificate for each connection, so a wrong one harms at once. It reads its CA only when it starts.
 pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let own = member.state.certificates.iter().find_map(|it| own_problem(cluster, member, it));
-    let mut obstacle = other_ca(cluster, member).or(own.map(|it| Obstacle { is_immediate: true, ..it }))?;
+    let mut obstacle = other_ca(cluster, member)
+        .or(own.map(|it| Obstacle { is_immediate: true, ..it }))
+        .or_else(|| unread_ca(cluster, member))?;
     if obstacle.fix.is_none() && !obstacle.finding.advice.cures() && cluster.manages(&member.label) {
         obstacle.finding = obstacle.finding.operate(cluster, Cure::Renew);
     }
     Some(obstacle)
+}
+
+/// The member does not serve, and has started before its file with CAs was written.
+fn unread_ca(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
+    let (setting, fix) = match cluster.health(member) {
+        Health::Rejects(_) => ("trusted-ca-file", vec![Repair::START]),
+        // the start follows by itself
+        Health::NotServing(_) => ("peer-trusted-ca-file", Vec::new()),
+        _ => return None,
+    };
+    let path = member.setup.path(setting).filter(|path| member.state.newer.contains(path))?;
+    let is_rejected = !member.logged(120.0, &["unknown authority"]).is_empty();
+    (is_rejected && !cluster.manages(&member.label)).then(|| Obstacle {
+        is_immediate: true,
+        ..Obstacle::new(Cause::UnreadCa(path))
+            .fixed_by(fix)
+            .or_look("restart the members one after another; to see whom this one rejects", Look::Log)
+    })
 }
 
 fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) -> Option<Obstacle> {

@@ -15,11 +15,16 @@ pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
     let finding = |fault: &Fault| {
         let known = fault.finding(&|cure| advise(&cluster.facts, &cluster.inventory, cure));
         let step = match known.advice.advice().cloned() {
-            Some(advice) if fault.cure().is_some() => Step::Operation(advice),
+            Some(advice) if fault.cure().is_some() && !fault.lacks_cause() => Step::Operation(advice),
             Some(advice) => Step::Closer(advice),
-            None => Step::Status,
+            None => Step::Repeat,
         };
-        let advice = Treatment { condition: known.advice.remark(), steps: vec![step] };
+        let purpose = match step {
+            Step::Repeat => Some("once you have corrected that"),
+            _ => fault.lacks_cause().then_some("it helps only if the client has missed a change"),
+        };
+        let advice =
+            Treatment { condition: known.advice.remark().or(purpose.map(str::to_owned)), steps: vec![step] };
         let reason = Cause::Client(fault.clone());
         (known.kind != Kind::Advice || matches!(fault, Fault::Unread(_) | Fault::Unlisted(_))).then_some(
             Finding { kind: known.kind, reason, hosts: known.hosts, evidence: known.evidence, advice },

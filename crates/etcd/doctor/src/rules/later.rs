@@ -185,7 +185,7 @@ fn backup(cluster: &Cluster) -> Option<Finding> {
         });
     }
     let sent = |it: &Member| {
-        it.metrics.as_ref().map(|it| it.after.below(SNAPSHOTS).map(|(_, count)| count).sum::<f64>())
+        it.metrics.seen().map(|it| it.after.below(SNAPSHOTS).map(|(_, count)| count).sum::<f64>())
     };
     let is_unused = cluster.members.iter().all(|it| sent(it) == Some(0.0));
     let running = cluster.now - cluster.facts.hosts.values().filter_map(|it| it.started).max()?;

@@ -44,7 +44,7 @@ fn symptoms(cluster: &Cluster, member: &Member) -> Vec<String> {
         ("etcd_server_proposals_failed_total", "writes failed"),
     ];
     let grown = |(name, what): &(&str, &str)| {
-        let window = member.metrics.as_ref().filter(|it| it.growth(name) >= 2.0)?;
+        let window = member.metrics.seen().filter(|it| it.growth(name) >= 2.0)?;
         Some(format!("in {:.0} s, {} {what}", window.seconds, window.growth(name)))
     };
     let elections = Some(elections(cluster).len())
@@ -151,7 +151,7 @@ fn latency(what: &str, of: Percentiles) -> String {
 
 fn disk(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     let (fsync, commit) =
-        (member.metrics.as_ref().and_then(Window::fsync), member.metrics.as_ref().and_then(Window::commit));
+        (member.metrics.seen().and_then(Window::fsync), member.metrics.seen().and_then(Window::commit));
     let (heartbeat, election) = member.setup.timing(Setup::current);
     let stalls = member.logged(60.0, &["slow fdatasync", "sync duration of"]);
     let mut evidence: Vec<String> = [("fsync of the log", fsync), ("commit of the store", commit)]
@@ -198,11 +198,8 @@ fn disk(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
             ),
         );
     }
-    let others = cluster
-        .others(member)
-        .filter_map(|it| it.metrics.as_ref()?.fsync())
-        .map(|it| it.p50)
-        .reduce(f64::max);
+    let others =
+        cluster.others(member).filter_map(|it| it.metrics.seen()?.fsync()).map(|it| it.p50).reduce(f64::max);
     let is_slow = |it: Percentiles| {
         it.count >= ENOUGH
             && (it.p50 > heartbeat as f64
@@ -258,7 +255,7 @@ fn starved(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
 }
 
 fn overloaded(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
-    let window = member.metrics.as_ref()?;
+    let window = member.metrics.seen()?;
     let (requests, sent) =
         (window.requests(), window.growth("etcd_network_client_grpc_sent_bytes_total") / window.seconds);
     let rate: f64 = requests.iter().map(|it| it.1).sum();
@@ -285,7 +282,7 @@ fn overloaded(_: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
 }
 
 fn slowish_disk(_: &Cluster, member: &Member, _: &Load) -> Option<Finding> {
-    let fsync = member.metrics.as_ref()?.fsync().filter(|it| it.count >= ENOUGH && it.p50 > 20.0)?;
+    let fsync = member.metrics.seen()?.fsync().filter(|it| it.count >= ENOUGH && it.p50 > 20.0)?;
     let finding = finding(Kind::Advice, Cause::SlowishDisk);
     let mount = member.state.disks.last().map_or("/", |it| &it.mount).to_owned();
     Some(finding.shown_by([latency("fsync of the log", fsync)]).look(

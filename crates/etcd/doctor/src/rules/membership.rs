@@ -17,7 +17,8 @@ pub(super) fn measured(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
     let mut all: Vec<Finding> = Vec::new();
     for member in &cluster.members {
         let is_gone = member.setup.launcher.running.as_ref().is_some_and(|it| it.data_is_gone);
-        let (cause, evidence) = if cluster.differing.contains(&member.label) && !cluster.facts.cluster.corrupt
+        let (cause, evidence) = if cluster.differing.seen().is_some_and(|all| all.contains(&member.label))
+            && !cluster.facts.cluster.corrupt
         {
             (
                 Cause::DataDiffers { has_alarm: false },
@@ -104,11 +105,7 @@ fn about(host: &str, cause: Cause) -> Finding {
 
 /// A finding of the planner with what the hosts add to it; `None` if they add nothing.
 pub(super) fn with_cause(cluster: &Cluster, known: &Planned) -> Option<Finding> {
-    let not_serving = |host: &str, cause| {
-        let lines = cluster.member(host).map(|it| it.logged(60.0, &["fail", "reject", "mismatch", "error"]));
-        let last = lines.unwrap_or_default().last().map(|line| format!("its log: {}", line.text));
-        advised(cluster, known, about(host, cause).shown_by(last))
-    };
+    let not_serving = |host: &str, cause| advised(cluster, known, about(host, cause));
     let failed = cluster.unexamined.iter();
     needs_new_member(cluster, known).or_else(|| {
         Some(match &*known.reason {

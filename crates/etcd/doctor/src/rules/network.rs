@@ -129,9 +129,9 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
             .or_else(|| opened(cluster, dead, finding.clone(), Trouble::Cut))
             .unwrap_or_else(|| {
                 let way = dead.iter().find(|it| it.touches(member)).unwrap_or(&dead[0]);
-                let wrong = way.probe.address.filter(|it| !way.to.state.addresses.contains(it));
+                let wrong = way.probe.address.filter(|it| way.to.state.are_measured() && !way.to.state.addresses.contains(it));
                 let why = wrong.map_or(
-                    "no rule on these hosts explains it, so look at the network between them".to_owned(),
+                    "no cause was recognized: look at the packet filters of these hosts, and at the network between them".to_owned(),
                     |ip| format!("{} does not have the address {ip}", way.to.label),
                 );
                 trace(finding.on(member).shown_by([why]), way)
@@ -308,7 +308,7 @@ fn remove(
 }
 
 fn shaper(member: &Member) -> Option<Rule> {
-    let line = member.state.filters.tc.first()?;
+    let line = member.state.filters.seen()?.tc.first()?;
     Some((
         line.clone(),
         PacketRule::Shaper { device: line.split(" dev ").nth(1)?.split(' ').next()?.to_owned() },
@@ -319,7 +319,7 @@ fn shaper(member: &Member) -> Option<Rule> {
 fn opened(cluster: &Cluster, ways: &[Way<'_>], mut finding: Finding, trouble: Trouble) -> Option<Finding> {
     for member in &cluster.members {
         let inbound = ways.iter().filter(|it| it.to.label == member.label);
-        let Some(firewall) = Firewall::of(&member.state.filters) else { continue };
+        let Some(firewall) = member.state.filters.seen().and_then(Firewall::of) else { continue };
         let open = |way: &Way<'_>| {
             Some(Repair::Open { firewall: firewall.clone(), port: way.port, from: way.probe.source? })
         };
@@ -336,7 +336,7 @@ fn opened(cluster: &Cluster, ways: &[Way<'_>], mut finding: Finding, trouble: Tr
 
 /// The rules of a host that name the port, or no port and one of the addresses, or that drop a share of all packets.
 fn rules(member: &Member, port: u16, addresses: &[String]) -> Vec<Rule> {
-    let filters = &member.state.filters;
+    let Some(filters) = member.state.filters.seen() else { return Vec::new() };
     let applies = |line: &str| {
         let mut words = line
             .split([' ', ',', '/', '-'])

@@ -515,7 +515,12 @@ fn start_timeout(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let limit = Some(setup.property("TimeoutStartUSec")).filter(|it| !["", "infinity"].contains(it))?;
     // otherwise it only waits for the others
     let has_leader = cluster.facts.has_quorum() || cluster.inventory.hosts.len() == 1;
-    has_leader.then(|| Obstacle {
+    // or more time would not help
+    let is_rejected = member.log_since_ready().iter().any(|line| {
+        ["rejected connection", "certificate", "mismatch"].iter().any(|sign| line.text.contains(sign))
+            && quorate_host::excerpt::is_complaint(&line.text)
+    });
+    (has_leader && !is_rejected).then(|| Obstacle {
         is_immediate: true,
         ..Obstacle::new(Cause::StartTimeout { limit: limit.to_owned() })
             .shown_by(format!("its journal: {}", last.text))

@@ -100,9 +100,9 @@ pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
     let of_member = member.and_then(|it| Some((&it.label, it.status.clone()?, it.quota())));
     let (label, status, quota) = of_member.or_else(|| fullest_pod(cluster))?;
     let has_alarm = cluster.facts.cluster.no_space;
-    let needed = cluster.contents.as_ref().map(|it| it.needed(status.size, status.in_use));
+    let needed = cluster.contents.seen().map(|it| it.needed(status.size, status.in_use));
     let larger = needed.and_then(|needed| larger_quota(status.size, needed, quota));
-    let filling = match &cluster.contents {
+    let filling = match cluster.contents.seen() {
         _ if has_alarm && status.size < quota / 2 => Filling::Freed,
         _ if status.in_use < quota / 2 => Filling::MostlyFreePages,
         _ if larger.is_some() => Filling::Values,
@@ -114,7 +114,7 @@ pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
     let mut finding = finding(known.kind, Cause::Store { has_alarm, filling })
         .shown_by([format!("{label} has used {} of its quota of {}", size(status.size), size(quota))])
         .shown_by(has_alarm.then(|| "the alarm NOSPACE is raised".to_owned()))
-        .shown_by(cluster.contents.iter().flat_map(contents))
+        .shown_by(cluster.contents.seen().into_iter().flat_map(contents))
         .shown_by(match filling {
             Filling::History => member.map(super::later::compaction_evidence),
             Filling::Unknown => {

@@ -48,6 +48,9 @@ fn cure_of_status<'a>(cluster: &'a Cluster, member: &Member, cause: &Cause) -> O
 
 /// What the start of a member fails on, or would. If an operation starts it, their repairs leave that out.
 pub(super) fn obstacles(cluster: &Cluster, member: &Member) -> Vec<Finding> {
+    if !member.state.are_measured() {
+        return Vec::new();
+    }
     let mut all: Vec<Obstacle> =
         RULES.iter().filter_map(|rule| Some(rule(cluster, member)?.checked(cluster, member))).collect();
     // a trial knows more about releases than the rule, and less about other causes
@@ -132,6 +135,8 @@ pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> 
     };
     let is_open = |member: &&Member| {
         !is_lost
+            && member.state.are_measured()
+            && (cluster.host(member).is_some() || member.setup.data().is_none())
             && !is_vacant(member)
             && !known.iter().any(|it| it.kind <= Kind::Full && it.concerns(&member.label))
     };
@@ -199,14 +204,16 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
                 None => finding.look(member, "to read the rest of its log", Look::Log),
             };
         }
-        (_, Runtime::StaticPod) if setup.property("kubelet") != "active" => {
+        (_, Runtime::StaticPod) if !["active", ""].contains(&setup.property("kubelet")) => {
             new(Cause::Stopped(Stop::NoKubelet))
         }
         (_, Runtime::StaticPod) if !setup.launcher.name.contains("/manifests/") => {
             new(Cause::Stopped(Stop::ManifestMoved(setup.launcher.name.clone())))
         }
         _ if is_empty => new(Cause::Stopped(Stop::NoData)),
-        (Some(_), _) => new(Cause::Stopped(Stop::CauseIsGone)),
+        (Some(_), _) => {
+            new(Cause::Stopped(Stop::Unknown)).provided("if you have removed the cause of that error")
+        }
         (None, _) => new(Cause::Stopped(Stop::Unknown)),
     };
     if let Some(advice) = cluster.start(&member.label) {

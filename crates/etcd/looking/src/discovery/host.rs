@@ -11,7 +11,7 @@ pub use quorate_doctor::Unexamined;
 use quorate_etcd::{Access, Address, BoxStream, ClientIdentity, Deadlines, Dialer};
 use quorate_host::installation::Installation;
 use quorate_host::surroundings::ClientFiles;
-use quorate_host::{HostReport, Question};
+use quorate_host::{HostReport, Question, Runtime, Unread};
 use quorate_protocol::{ContainerName, Job};
 use quorate_system::shlex;
 use quorate_value::{Dict, Value, dict, str_of};
@@ -49,9 +49,14 @@ impl Host {
 
     /// Finds what a helper that runs already sees of etcd.
     pub(super) async fn behind(name: &str, link: Arc<Link>, shell: Shell) -> Result<Self, String> {
-        let report =
-            report::over(&link, Question { installation: true, ..Question::default() }, PATIENCE).await;
-        let installation = report.map_err(|why| why.to_string())?.installation.unwrap_or_default();
+        let report = ask(&link, Question { installation: true, ..Question::default() }, PATIENCE).await?;
+        let installation = report.installation.unwrap_or_default();
+        // Each conclusion about a process would be a guess.
+        if let Some(why) = installation.unread.iter().find(|why| matches!(why, Unread::Unfinished(_)))
+            && !installation.launchers.iter().any(|it| it.running.is_some() && it.runtime != Runtime::Process)
+        {
+            return Err(why.to_string());
+        }
         let shell = Shell { sudo: installation.login.as_ref().is_some_and(|user| user != "root"), ..shell };
         Ok(Self { name: name.to_owned(), shell, installation, link })
     }
@@ -71,9 +76,7 @@ impl Host {
     ) -> Result<Dict, String> {
         let job =
             self.link.run(Job { module: module.to_owned(), args, check, ..Job::default() }, Vec::new(), None);
-        let result = tokio::time::timeout(limit, job)
-            .await
-            .map_err(|_| format!("no answer within {} s", limit.as_secs()))?;
+        let result = report::patiently(&self.link, limit, job).await.map_err(|why| why.to_string())?;
         let result = result.map_err(|error| error.to_string())?;
         match result.get("failed") {
             Some(failed) if failed.is_truthy() => Err(result.get("msg").map(str_of).unwrap_or_default()),
@@ -82,7 +85,7 @@ impl Host {
     }
 
     pub async fn ask(&self, question: Question, limit: Duration) -> Result<Box<HostReport>, String> {
-        report::over(&self.link, question, limit).await.map_err(|why| why.to_string())
+        ask(&self.link, question, limit).await
     }
 
     pub async fn read(&self, path: &str) -> Result<Zeroizing<Vec<u8>>, String> {
@@ -101,6 +104,11 @@ impl Host {
         };
         Some(ClientKeys { ca: self.read(&files.ca).await.ok()?.to_vec(), pair })
     }
+}
+
+async fn ask(link: &Link, question: Question, limit: Duration) -> Result<Box<HostReport>, String> {
+    let report = report::patiently(link, limit, report::over(link, question, Duration::MAX)).await;
+    report.flatten().map_err(|why| why.to_string())
 }
 
 /// The first line of a message about a connection, without the words that all of them have.

@@ -14,7 +14,10 @@ use crate::context::cluster::{EtcdContext, text};
 use crate::report::{self, NoReport};
 use quorate_connect::quote;
 use quorate_host::Question;
-use quorate_host::clients::{self as reported, Activity, PostgresClients, Service};
+use quorate_host::clients::{
+    self as reported, Activity, ClientRequest, PostgresClients, Service, TracedClient,
+};
+use quorate_host::excerpt::printable;
 use quorate_pki::cert::Certificate;
 use quorate_pki::times;
 use quorate_planner::clients::credentials::Credentials;
@@ -68,6 +71,12 @@ pub struct Instance {
     pub vip_text: Zeroizing<String>,
     /// When that has started, in seconds since 1970.
     pub(crate) vip_started: Option<i64>,
+    /// Where it logs, and what it asks.
+    pub(crate) traced: TracedClient,
+    /// The names of its variables.
+    pub(crate) variables: Vec<String>,
+    /// What its vip-manager asks, and the answer that it waits for.
+    pub(crate) vip_request: Option<(ClientRequest, String)>,
     digest: String,
     recorded: String,
 }
@@ -86,6 +95,23 @@ pub fn unit_state(service: &Service) -> UnitState {
         Activity::Failed => UnitState::Failed,
         Activity::Stopped => UnitState::Stopped,
     }
+}
+
+fn traced(patroni: &Patroni, config: &Sources, section: &str, service: &Service) -> TracedClient {
+    let etcd = |name| config.text(&format!("{section}.{name}"));
+    let scheme = if patroni.has_tls { "https" } else { "http" };
+    let request = ClientRequest {
+        urls: patroni.endpoints.iter().map(|endpoint| format!("{scheme}://{endpoint}")).collect(),
+        is_v2: patroni.api == Api::V2,
+        key: patroni.prefix.clone(),
+        ca: etcd("cacert"),
+        certificate: etcd("cert"),
+        private_key: etcd("key"),
+        login: etcd("username").zip(etcd("password").map(Into::into)),
+        user: service.user.clone(),
+    };
+    let log = config.text("log.dir").map(|folder| format!("{folder}/patroni.log"));
+    TracedClient { unit: patroni.unit.clone(), log, pod: None, request: Some(request) }
 }
 
 /// The endpoints in a text with commas.
@@ -114,7 +140,7 @@ impl Instance {
                 }
                 Ok(all)
             }
-            Err(NoReport::Failed(why)) => Err(ScriptError::Failed(why)),
+            Err(why @ (NoReport::Failed(_) | NoReport::Slow(_))) => Err(ScriptError::Failed(why.to_string())),
             Err(_) => Ok(Self::of_inventory(context, host).into_iter().collect()),
         }
     }
@@ -249,12 +275,10 @@ impl Instance {
             obstacle: found.error.as_deref().and_then(Obstacle::in_log),
             waits: found.waits.then(|| {
                 let line = found.error.as_deref().unwrap_or_default();
-                keys::printable(line.split_once("ERROR: ").map_or(line, |it| it.1).trim())
-                    .chars()
-                    .take(300)
-                    .collect()
+                printable(line.split_once("ERROR: ").map_or(line, |it| it.1).trim())
             }),
-            fatal: found.fatal.as_deref().map(|line| keys::printable(line).chars().take(300).collect()),
+            fatal: found.fatal.as_deref().map(printable),
+            is_idle: postgres.data.starts_with('/') && !postgres.runs,
             release: release(&found.release),
             primary: postgres.is_primary,
             replicates: postgres.replicates,
@@ -264,6 +288,13 @@ impl Instance {
         let environment = (!found.environment.is_empty())
             .then(|| format!("sh -c {} sh {} ", quote(WITH_ENVIRONMENT), quote(&service.unit)));
         Some(Instance {
+            traced: traced(&patroni, config, section, service),
+            variables: found
+                .environment
+                .split('\0')
+                .filter_map(|it| Some(it.split_once('=')?.0.to_owned()))
+                .collect(),
+            vip_request: None,
             facts: patroni,
             history: record.map(|it| it.0.to_owned()),
             has_pause_file: found.has_pause_file,

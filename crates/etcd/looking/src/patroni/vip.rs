@@ -75,11 +75,32 @@ pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &
             && (["", "/leader", "/primary", "/master"].contains(&key.as_str())
                 || prefix(&key, "") == prefix(&it.prefix, "leader"))
     };
-    let Some(instance) = all.iter_mut().find(is_watched).filter(|it| it.vip.is_none()) else { return };
+    // One that runs beside the only Patroni, and names its scope, is meant for it, also with a mistake in its key.
+    let is_only_one = all.len() == 1 && host.vip_managers.len() == 1 && process.is_some();
+    let Some(instance) = all
+        .iter_mut()
+        .find(|it| is_watched(it) || is_only_one && (!uses_etcd || key.contains(it.scope())))
+        .filter(|it| it.vip.is_none())
+    else {
+        return;
+    };
     let urls =
         settings.text(&["dcs-endpoints", "endpoint", "endpoints"]).unwrap_or_else(|| "127.0.0.1".into());
     let password = settings.text(&["etcd-password", "etcd_password"]).map(Zeroizing::new);
     let release = release(&found.release);
+    let request = reported::ClientRequest {
+        urls: urls.split([' ', ',']).filter(|url| uses_etcd && !url.is_empty()).map(str::to_owned).collect(),
+        key: key.clone(),
+        ca: settings.text(&["etcd-ca-file"]),
+        certificate: settings.text(&["etcd-cert-file"]),
+        private_key: settings.text(&["etcd-key-file"]),
+        login: settings.text(&["etcd-user", "etcd_user"]).zip(password.as_deref().cloned().map(Into::into)),
+        ..Default::default()
+    };
+    let awaited =
+        settings.text(&["trigger-value", "nodename", "host"]).unwrap_or_else(|| host.hostname.clone());
+    instance.vip_request = Some((request, awaited));
+
     instance.facts.vip = Some(VipManager {
         unit: service.unit.clone(),
         process,

@@ -22,6 +22,10 @@ pub(super) fn measure(data: &Path) -> Activity {
     Activity {
         received: received(&member),
         rewritten: growing(&member, "db.tmp"),
+        salvaged: entries(data)
+            .iter()
+            .filter(|path| file_name(path).starts_with("member.salvage-"))
+            .find_map(|new| growing(new, "db")),
         applied: salvage::applied(&member.join("snap/db")),
         logged: wal::end(&member.join("wal")).map(|end| end.index),
         memory: find_holders(&member, Path::new("/proc")).into_iter().flatten().filter_map(memory).max(),

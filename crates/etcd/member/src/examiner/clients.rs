@@ -2,7 +2,10 @@
 
 mod patroni;
 mod service;
+mod trace;
 mod vip;
+
+pub(super) use trace::trace;
 
 use super::network::{ESTABLISHED, addresses, sockets};
 use super::{Process, certificates, output, text};
@@ -26,14 +29,14 @@ const FILES: [(&str, &str); 3] = [
 /// Where installers write the variables of etcdctl.
 const ETCDCTL_FILES: [&str; 3] = ["/etc/profile.d/etcdctl.sh", "/etc/etcd/etcdctl.env", "/etc/etcd.env"];
 
-pub(super) fn postgres(ctx: &Ctx) -> PostgresClients {
+pub(super) fn postgres(ctx: &Ctx) -> Result<PostgresClients, quorate_host::Unread> {
     let processes = Process::all();
-    PostgresClients {
+    Ok(PostgresClients {
         hostname: text("/proc/sys/kernel/hostname").trim().to_owned(),
         addresses: addresses(),
-        patronis: patroni::find(ctx, &processes),
-        vip_managers: vip::find(ctx, &processes),
-    }
+        patronis: patroni::find(ctx, &processes)?,
+        vip_managers: vip::find(ctx, &processes)?,
+    })
 }
 
 /// Whether `pgsql.yml` has written a file.
@@ -106,7 +109,8 @@ pub(super) fn pem_file(path: &str) -> Option<PemFile> {
 /// Asks the host's own resolver, which may have modules that a static program lacks.
 pub(super) fn resolve(ctx: &Ctx, names: &[String]) -> BTreeMap<String, Vec<IpAddr>> {
     let one = |name: &String| {
-        let printed = output(ctx, &["timeout", "3", "getent", "ahosts", "--", name]);
+        let printed =
+            output(ctx, &["timeout", "3", "getent", "ahosts", "--", name]).into_seen().unwrap_or_default();
         let lines = printed.lines().filter(|line| line.contains("STREAM"));
         (name.clone(), lines.filter_map(|line| line.split(' ').next()?.parse().ok()).collect())
     };
@@ -132,7 +136,11 @@ pub(super) fn role_marks(data: &str) -> RoleMarks {
 pub(super) fn etcdctl(ctx: &Ctx) -> BTreeMap<String, Secret> {
     let home = format!("HOME={}", ctx.env("HOME").unwrap_or_else(|| "/root".to_owned()));
     let path = format!("PATH={}", ctx.env("PATH").unwrap_or_default());
-    let shell = Zeroizing::new(output(ctx, &["env", "-i", &home, &path, "timeout", "5", "sh", "-lc", "env"]));
+    let shell = Zeroizing::new(
+        output(ctx, &["env", "-i", &home, &path, "timeout", "5", "sh", "-lc", "env"])
+            .into_seen()
+            .unwrap_or_default(),
+    );
     let files = Zeroizing::new(ETCDCTL_FILES.map(text).join("\n"));
     let variable = |(name, value): (&str, &str)| (name.to_owned(), Secret::from(value.to_owned()));
     let exported = shell.lines().filter_map(|line| line.strip_prefix("ETCDCTL_")?.split_once('='));

@@ -6,10 +6,10 @@
 //! **Invariant:** nothing is run in a container, so it needs no shell.
 
 use super::installation::{is_member, is_setting, launcher, variables};
-use super::{Process, entries, now, output};
+use super::{Process, answer, entries, now, output};
 use crate::modules::etcd_service::container::{Container, ContainerSpec};
-use quorate_host::Runtime;
 use quorate_host::installation::{self, ClosedDirectory, Launcher};
+use quorate_host::{Runtime, Unread};
 use quorate_module::Ctx;
 use quorate_settings::{is_server, server_command};
 use serde_json::{Value as Json, json};
@@ -29,15 +29,18 @@ struct Start {
 }
 
 /// The containers of etcd, each with its process.
-pub(super) fn find(ctx: &Ctx, tool: &str) -> Vec<(Launcher, Option<Process>)> {
-    let listed = output(ctx, &[tool, "ps", "--all", "--no-trunc", "--format", "{{.ID}} {{.Names}}"]);
+pub(super) fn find(ctx: &Ctx, tool: &str) -> Result<Vec<(Launcher, Option<Process>)>, Unread> {
+    let listed = answer(ctx, &[tool, "ps", "--all", "--no-trunc", "--format", "{{.ID}} {{.Names}}"]);
+    let Some(listed) = listed.known()? else { return Ok(Vec::new()) };
     let ids = listed.lines().filter(|line| !line.contains(" k8s_")).filter_map(|line| line.split(' ').next());
     let ids: Vec<&str> =
         ids.filter(|id| id.len() > 11 && id.chars().all(|c| c.is_ascii_hexdigit())).collect();
     let inspect = |ids: &[&str]| {
-        let printed = output(ctx, &[&[tool, "container", "inspect"], ids].concat());
+        let printed =
+            output(ctx, &[&[tool, "container", "inspect"], ids].concat()).known()?.unwrap_or_default();
         let all = serde_json::Deserializer::from_str(&printed).into_iter::<Vec<Json>>().next();
-        all.and_then(Result::ok).unwrap_or_default()
+        all.and_then(Result::ok)
+            .ok_or_else(|| Unread::Unfinished(format!("{tool} has not described its containers")))
     };
     let members = members();
     let one = |found: Json| {
@@ -56,7 +59,8 @@ pub(super) fn find(ctx: &Ctx, tool: &str) -> Vec<(Launcher, Option<Process>)> {
             threads.into_iter().filter_map(|thread| thread.join().ok()?).collect::<Vec<_>>()
         })
     };
-    ids.chunks(25).map(inspect).flat_map(at_once).collect()
+    let described = ids.chunks(25).map(inspect).collect::<Result<Vec<_>, Unread>>()?;
+    Ok(described.into_iter().flat_map(at_once).collect())
 }
 
 /// Whether a container has run for so long that a script would have started etcd.
@@ -97,7 +101,7 @@ fn last_start(ctx: &Ctx, tool: &str, container: &Container, process: Option<Proc
         return None;
     }
     let log = |options: &[&str]| {
-        logged_start(&output(ctx, &[&[tool, "logs"], options, &["--", &container.id]].concat()))
+        logged_start(output(ctx, &[&[tool, "logs"], options, &["--", &container.id]].concat()).seen()?)
     };
     let beginning = || {
         let until = container

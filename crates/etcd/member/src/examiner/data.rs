@@ -41,6 +41,33 @@ pub(crate) fn former_data_path(data: &Path, mounts: &str) -> String {
     data.display().to_string()
 }
 
+/// The folders that operations have moved aside, each with the bytes that it takes on the disk.
+pub(super) fn set_aside(data: &Path, beside: &str) -> Vec<(String, u64)> {
+    fn size(path: &Path, depth: u8) -> u64 {
+        match path.symlink_metadata() {
+            Ok(folder) if folder.is_dir() && depth > 0 => {
+                super::entries(path).iter().map(|it| size(it, depth - 1)).sum()
+            }
+            file => file.map_or(0, |file| file.blocks() * 512),
+        }
+    }
+
+    let starts = [
+        format!("{beside}.purged-"),
+        format!("{beside}.before-recovery-"),
+        format!("{}/member.damaged-", data.display()),
+    ];
+    let paths = Path::new(beside).parent().into_iter().chain([data]).flat_map(super::entries);
+    let former = paths
+        .map(|path| path.display().to_string())
+        .filter(|path| starts.iter().any(|start| path.starts_with(start)));
+    former
+        .map(|path| (size(Path::new(&path), 4), path))
+        .filter(|(size, _)| *size > 0)
+        .map(|(size, path)| (path, size))
+        .collect()
+}
+
 /// A directory that is set in the unit: on its command line, in an environment variable, or in a file that one of them
 /// refers to. `None` if the unit file has changed and systemd has not reloaded it.
 pub(crate) fn directory_in_unit(ctx: &Ctx, unit: &str, name: &str) -> Option<String> {

@@ -94,6 +94,16 @@ pub(super) fn last_change<'a>(paths: impl Iterator<Item = &'a String>) -> Option
     files.map(|file| file.ctime() as f64 + file.ctime_nsec() as f64 / 1e9).reduce(f64::max)
 }
 
+/// The files that were written after a process had started.
+pub(super) fn newer<'a>(paths: impl Iterator<Item = &'a String>, process: super::Process) -> Vec<String> {
+    let Some(started) = process.started_exactly() else { return Vec::new() };
+    let is_newer = |path: &&String| {
+        std::fs::metadata(path)
+            .is_ok_and(|file| file.mtime() as f64 + file.mtime_nsec() as f64 / 1e9 > started + 0.1)
+    };
+    paths.filter(is_newer).cloned().collect::<std::collections::BTreeSet<_>>().into_iter().collect()
+}
+
 /// The file system of a directory. If it is almost full, also its largest file outside of `data`.
 pub(super) fn disk(path: &Path, data: &[String]) -> Option<Disk> {
     let existing = path.ancestors().find_map(|path| std::fs::canonicalize(path).ok())?;
@@ -166,7 +176,7 @@ pub(super) fn try_program(ctx: &Ctx, program: &str) -> Option<Executable> {
     if !real.ancestors().all(is_roots) || quorate_system::process::is_script(&real) {
         return None;
     }
-    let printed = output(ctx, &[&real.to_string_lossy(), "--version"]);
+    let printed = output(ctx, &[&real.to_string_lossy(), "--version"]).into_seen()?;
     let release = printed.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     Some(Executable { problem: None, release: release.map(str::to_owned) })
 }

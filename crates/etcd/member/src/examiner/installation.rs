@@ -38,10 +38,15 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
     let mut take = |is_its: &dyn Fn(Process) -> bool| {
         processes.iter().position(|it| is_its(*it)).and_then(|at| running(ctx, processes.remove(at)))
     };
-    let mut launchers = Vec::new();
-    for (container, process) in ["docker", "podman"].into_iter().flat_map(|tool| containers::find(ctx, tool))
-    {
-        launchers.push(Launcher { running: take(&|it| Some(it) == process), ..container });
+    let (mut launchers, mut unread) = (Vec::new(), Vec::new());
+    for tool in ["docker", "podman"] {
+        match containers::find(ctx, tool) {
+            Ok(found) => launchers.extend(found.into_iter().map(|(container, process)| Launcher {
+                running: take(&|it| Some(it) == process),
+                ..container
+            })),
+            Err(why) => unread.push(why),
+        }
     }
     for (path, manifest) in manifests() {
         let is_its = |it: Process| {
@@ -50,11 +55,13 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
         };
         let mut pod = Launcher { running: take(&is_its), ..pod(&path.to_string_lossy(), &manifest) };
         let kubelet = output(ctx, &["systemctl", "is-active", "kubelet"]);
-        pod.properties.insert("kubelet".to_owned(), kubelet.trim().to_owned());
+        pod.properties.extend(kubelet.seen().map(|state| ("kubelet".to_owned(), state.trim().to_owned())));
         launchers.push(pod);
     }
     for name in unit_names(in_units) {
-        if let Some(unit) = unit(ctx, &name) {
+        let shown = output(ctx, &["systemctl", "show", PROPERTIES, "--", &format!("{name}.service")]);
+        unread.extend(shown.unread().cloned());
+        if let Some(unit) = shown.seen().and_then(|shown| unit(ctx, &name, shown)) {
             launchers.push(Launcher {
                 running: take(&|it| it.unit().as_ref() == Some(&name)),
                 is_restarted_by_apt: super::needrestart::restarts(&name),
@@ -82,6 +89,7 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
         addresses: super::network::addresses(),
         distribution: ["k3s", "rke2"].into_iter().find(has_distribution).map(str::to_owned),
         launchers,
+        unread,
         directories: directories.iter().filter_map(|path| directory(path, path)).collect(),
     }
 }
@@ -240,9 +248,8 @@ fn unit_names(in_use: Vec<String>) -> BTreeSet<String> {
 }
 
 /// A unit, if it starts etcd, or is masked.
-fn unit(ctx: &Ctx, name: &str) -> Option<Launcher> {
+fn unit(ctx: &Ctx, name: &str, shown: &str) -> Option<Launcher> {
     let service = format!("{name}.service");
-    let shown = output(ctx, &["systemctl", "show", PROPERTIES, "--", &service]);
     let properties: BTreeMap<&str, &str> = shown.lines().filter_map(|line| line.split_once('=')).collect();
     // an alias has the ID of the real unit
     properties.get("Id").filter(|id| **id == service)?;

@@ -1,9 +1,9 @@
 //! The end of a member's log, wherever its runtime keeps it.
 
-use super::{entries, file_name, output};
+use super::{answer, entries, file_name};
 use quorate_host::log::{Line, last_fatal, parse};
 use quorate_host::question::Measuring;
-use quorate_host::{Runtime, surroundings};
+use quorate_host::{Reading, Runtime, Unread, surroundings};
 use quorate_module::Ctx;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -13,22 +13,22 @@ const LINES: &str = "4000";
 const TAIL: u64 = 1 << 20;
 
 /// The ages of the lines count from `now`.
-pub(super) fn read(ctx: &Ctx, member: &Measuring, now: f64) -> Vec<surroundings::Line> {
-    lines(ctx, member.runtime, &member.name, &member.logs)
-        .into_iter()
-        .map(|(time, fatal, text)| surroundings::Line { age: time.map(|time| now - time), fatal, text })
-        .collect()
+pub(super) fn read(ctx: &Ctx, member: &Measuring, now: f64) -> Reading<Vec<surroundings::Line>> {
+    let aged =
+        |(time, fatal, text): Line| surroundings::Line { age: time.map(|time| now - time), fatal, text };
+    let all = lines(ctx, member.runtime, &member.name, &member.logs);
+    all.map_or_else(Reading::Unknown, |all| Reading::Seen(all.into_iter().map(aged).collect()))
 }
 
 /// The last message with which etcd has ended, unless it has served clients since.
 pub(crate) fn last_error(ctx: &Ctx, runtime: Option<Runtime>, name: &str) -> Option<String> {
-    last_fatal(lines(ctx, runtime, name, &[]))
+    last_fatal(lines(ctx, runtime, name, &[]).ok()?)
 }
 
 /// The lines that the runtime has, and those of these files, in the order of their times.
-fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> Vec<Line> {
+fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> Result<Vec<Line>, Unread> {
     let journal = |options: &[&str]| {
-        output(
+        printed(
             ctx,
             &[&["journalctl", "--unit", name, "-o", "short-unix", "-q", "--no-pager"], options].concat(),
         )
@@ -37,14 +37,14 @@ fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> V
     let mut critical = String::new();
     let mut log = match runtime {
         Some(Runtime::Systemd) => {
-            critical = journal(&["-n", "20", "--priority", "crit"]);
-            journal(&["-n", LINES])
+            critical = journal(&["-n", "20", "--priority", "crit"])?;
+            journal(&["-n", LINES])?
         }
         Some(tool @ (Runtime::Docker | Runtime::Podman)) => {
-            output(ctx, &[tool.name(), "logs", "--timestamps", "--tail", LINES, "--", name])
+            printed(ctx, &[tool.name(), "logs", "--timestamps", "--tail", LINES, "--", name])?
         }
         Some(Runtime::Process) => tail(Path::new(&format!("{name}{}", quorate_host::member::PROCESS_LOG))),
-        Some(Runtime::StaticPod) => pod_logs().iter().map(|path| tail(path)).collect(),
+        Some(Runtime::StaticPod) => of_pod("etcd"),
         Some(Runtime::StatefulSet) | None => String::new(),
     };
     log.extend(files.iter().map(|path| tail(Path::new(path))));
@@ -57,20 +57,26 @@ fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> V
         lines[at].0 = lines[at].0.or(lines[at - 1].0);
     }
     lines.sort_by(|a, b| a.0.unwrap_or(0.0).total_cmp(&b.0.unwrap_or(0.0)));
-    lines
+    Ok(lines)
 }
 
-/// The logs of the last two containers of the static pod.
-fn pod_logs() -> Vec<PathBuf> {
-    let pods =
-        entries("/var/log/pods").into_iter().filter(|pod| file_name(pod).starts_with("kube-system_etcd"));
+/// What a program prints of a log.
+pub(super) fn printed(ctx: &Ctx, words: &[&str]) -> Result<String, Unread> {
+    answer(ctx, words).known()?.ok_or_else(|| Unread::Unavailable(format!("the host has no {}", words[0])))
+}
+
+/// The logs of the last two containers of a static pod.
+pub(super) fn of_pod(name: &str) -> String {
+    let pods = entries("/var/log/pods")
+        .into_iter()
+        .filter(|pod| file_name(pod).starts_with(&format!("kube-system_{name}")));
     let mut files: Vec<PathBuf> =
         pods.flat_map(entries).flat_map(entries).filter(|it| file_name(it).ends_with(".log")).collect();
     files.sort_by_cached_key(|file| std::fs::metadata(file).and_then(|it| it.modified()).ok());
-    files.split_off(files.len().saturating_sub(2))
+    files[files.len().saturating_sub(2)..].iter().map(|path| tail(path)).collect()
 }
 
-fn tail(path: &Path) -> String {
+pub(super) fn tail(path: &Path) -> String {
     let read = || {
         let size = std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?.len();
         let (mut file, mut bytes) = (std::fs::File::open(path).ok()?, Vec::new());

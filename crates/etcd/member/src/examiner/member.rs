@@ -185,6 +185,7 @@ impl Presence {
             staged: restore_mark(Path::new(&format!("{beside}.restored"))),
             is_unpacked: [".moving/member/wal", ".moving/wal"].iter().any(|log| self.data.join(log).is_dir()),
             has_official_release: Path::new(&self.path(OFFICIAL_RELEASE)).exists(),
+            set_aside: super::data::set_aside(&self.data, &beside),
             pod: None,
             trusts: settings
                 .path("trusted-ca-file")

@@ -2,6 +2,7 @@
 
 use super::{Process, output, text};
 use quorate_host::surroundings::{Filters, Listener, Probe};
+use quorate_host::{Reading, Unread};
 use quorate_module::Ctx;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{ErrorKind, Read as _, Write as _};
@@ -157,23 +158,29 @@ pub(super) fn addresses() -> Vec<IpAddr> {
 }
 
 /// The lines that may drop or delay packets, by the program that manages them.
-pub(super) fn filters(ctx: &Ctx) -> Filters {
-    let lines = |words: &[&str], marks: &[&str]| -> Vec<String> {
-        let printed = output(ctx, words);
-        let marked =
-            printed.lines().map(str::trim).filter(|line| marks.iter().any(|mark| line.contains(mark)));
-        marked.take(2000).map(str::to_owned).collect()
+pub(super) fn filters(ctx: &Ctx) -> Reading<Filters> {
+    let lines = |words: &[&str], marks: &[&str]| -> Result<Vec<String>, Unread> {
+        let printed = output(ctx, words).known()?;
+        let all = printed.iter().flat_map(|text| text.lines()).map(str::trim);
+        Ok(all
+            .filter(|line| marks.iter().any(|mark| line.contains(mark)))
+            .take(2000)
+            .map(str::to_owned)
+            .collect())
     };
-    Filters {
-        has_firewalld: Process::all().into_iter().any(|process| process.name() == "firewalld"),
-        nft: lines(
-            &["nft", "--handle", "--numeric", "list", "ruleset"],
-            &["table ", "chain ", "hook input", "drop", "reject"],
-        ),
-        iptables: lines(&["iptables", "-S"], &["DROP", "REJECT"]),
-        tc: lines(&["tc", "qdisc", "show"], &["netem", "tbf"]),
-        routes: lines(&["ip", "route", "show"], &["blackhole", "unreachable", "prohibit"]),
-    }
+    let read = || {
+        Ok(Some(Filters {
+            has_firewalld: Process::all().into_iter().any(|process| process.name() == "firewalld"),
+            nft: lines(
+                &["nft", "--handle", "--numeric", "list", "ruleset"],
+                &["table ", "chain ", "hook input", "drop", "reject"],
+            )?,
+            iptables: lines(&["iptables", "-S"], &["DROP", "REJECT"])?,
+            tc: lines(&["tc", "qdisc", "show"], &["netem", "tbf"])?,
+            routes: lines(&["ip", "route", "show"], &["blackhole", "unreachable", "prohibit"])?,
+        }))
+    };
+    read().into()
 }
 
 #[cfg(test)]

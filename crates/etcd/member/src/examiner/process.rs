@@ -1,24 +1,47 @@
-//! Reads processes, small files and the output of programs. What cannot be read is empty.
+//! Reads processes, small files and the output of programs.
 
+use quorate_host::Reading;
+use quorate_host::excerpt::printable;
 use quorate_host::surroundings::Program;
 use quorate_module::Ctx;
+use quorate_system::process::Output;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-/// The time that a program such as `journalctl` or `docker` gets. On a host in trouble, any of them may hang.
-const PROGRAM_TIMEOUT: Duration = Duration::from_secs(6);
+/// The times that a program such as `journalctl` or `docker` gets at its tries. On a host in trouble, any of them may hang.
+const TRIES: [Duration; 2] = [Duration::from_secs(6), Duration::from_secs(30)];
 
 /// Seconds since 1970.
 pub(super) fn now() -> f64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }
 
-/// What a program prints on both streams; empty if it cannot run.
-pub(super) fn output(ctx: &Ctx, words: &[&str]) -> String {
-    let Some(program) = words.first().and_then(|name| ctx.which(name)) else { return String::new() };
-    let command = ctx.command([program.as_str()]).args(words[1..].iter().copied());
-    let output = ctx.run(&command.env("LC_ALL", "C").timeout(PROGRAM_TIMEOUT));
-    output.map(|output| output.stdout_text() + &output.stderr_text()).unwrap_or_default()
+/// What a program prints on both streams, whatever its status. It is absent if the host lacks the program.
+pub(super) fn output(ctx: &Ctx, words: &[&str]) -> Reading<String> {
+    run(ctx, words).map(|output| output.stdout_text() + &output.stderr_text())
+}
+
+/// The same for a program that has to succeed.
+pub(super) fn answer(ctx: &Ctx, words: &[&str]) -> Reading<String> {
+    match run(ctx, words) {
+        Reading::Seen(output) if !output.ok() => {
+            Reading::unavailable(format!("{} fails: {}", words[0], printable(output.stderr_text().trim())))
+        }
+        other => other.map(|output| output.stdout_text() + &output.stderr_text()),
+    }
+}
+
+fn run(ctx: &Ctx, words: &[&str]) -> Reading<Output> {
+    let Some(program) = words.first().and_then(|name| ctx.which(name)) else { return Reading::Absent };
+    for limit in TRIES {
+        let command = ctx.command([program.as_str()]).args(words[1..].iter().copied());
+        match command.env("LC_ALL", "C").timeout(limit).run(&ctx.cancel) {
+            Ok(output) if output.timed_out => {}
+            Ok(output) => return Reading::Seen(output),
+            Err(error) => return Reading::unavailable(format!("{} cannot run: {error}", words[0])),
+        }
+    }
+    Reading::unfinished(format!("{} has not answered within {} s", words[0], TRIES[1].as_secs()))
 }
 
 /// The text of a regular file of at most 1 MiB; empty if there is none.
@@ -104,7 +127,12 @@ impl Process {
 
     /// When it started, in seconds since 1970.
     pub(super) fn started(self) -> Option<i64> {
+        self.started_exactly().map(|time| time as i64)
+    }
+
+    /// The same to a hundredth of a second.
+    pub(super) fn started_exactly(self) -> Option<f64> {
         let uptime: f64 = text("/proc/uptime").split(' ').next()?.parse().ok()?;
-        Some(now() as i64 - uptime as i64 + self.stat().get(19)?.parse::<i64>().ok()? / 100)
+        Some(now() - uptime + self.stat().get(19)?.parse::<f64>().ok()? / 100.0)
     }
 }

@@ -65,7 +65,15 @@ impl Module for EtcdSurvey {
             "filters" => view(&ask(Question { filters: true, ..none })?.filters),
             "listen" => view(&ports::listen(&args.strings("listen"))),
             "change" => view(&super::etcd_service::difference(ctx, args)?),
-            _ => view(&ask(Question { surroundings: Some(measuring(args)), ..none })?.surroundings),
+            _ => {
+                let mut report = ask(Question { surroundings: Some(measuring(args)), ..none })?;
+                // Playbooks get the fields of the filters also if they have not asked for them.
+                if let Some(found) = report.surroundings.as_mut().filter(|_| !args.has("runtime")) {
+                    found.filters =
+                        quorate_host::Reading::Seen(quorate_host::surroundings::Filters::default());
+                }
+                view(&report.surroundings)
+            }
         };
         Ok(Outcome::ok().with("survey", survey))
     }

@@ -14,6 +14,7 @@ use quorate_looking::clients::certificates::project;
 use quorate_looking::context::cluster::{Cluster, EtcdContext, flag, inventories};
 use quorate_looking::senders::Sender;
 use quorate_looking::session::{EtcdSession, to_failure};
+use quorate_looking::transfer::watched;
 use quorate_module::args::Args;
 use quorate_planner::clients::secrets::VAULT;
 use quorate_report::Event;
@@ -31,9 +32,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-
-/// Seconds between two reports of progress.
-const REPORT_EVERY: u64 = 10;
 
 pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
@@ -305,16 +303,13 @@ async fn save(
     let (Sender { member, client, .. }, name) = (from, &backups.owner.name);
     let local = |why: &dyn std::fmt::Display| TaskFailure::action(format!("{}: {why}", path.display()));
     let size = member.status.as_ref().map_or(0, |status| status.db_size);
-    let (began, reported) = (Instant::now(), AtomicU64::new(0));
-    let progress = |bytes: u64| {
-        let turn = began.elapsed().as_secs() / REPORT_EVERY;
-        if reported.swap(turn, Ordering::Relaxed) < turn {
-            let state = quorate_looking::wait::transfer(bytes, Some(size), bytes, began.elapsed());
-            call.run.emit(Event::Progress(format!("saving a snapshot of {name}: {state}")));
-        }
-    };
+    let received = AtomicU64::new(0);
+    let progress = |bytes: u64| received.store(bytes, Ordering::Relaxed);
+    let (what, bytes) =
+        (format!("saving a snapshot of {name}"), || (received.load(Ordering::Relaxed), Some(size)));
     let mut writer = Writer::create(path, format, size).map_err(|error| local(&error))?;
-    let info = file::download(client, &mut writer, &progress).await.map_err(|error| match error {
+    let download = file::download(client, &mut writer, &progress);
+    let info = watched(call.run, &what, bytes, download).await?.map_err(|error| match error {
         EtcdError::Local(why) => local(&why),
         other => to_failure(other),
     })?;

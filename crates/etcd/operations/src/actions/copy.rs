@@ -4,6 +4,7 @@
 //! file without a name.
 
 use super::snapshot::{passphrase, stamp};
+use quorate_connect::Link;
 use quorate_data::{alarms, bolt, revision};
 use quorate_looking::backups::{self, saved_at};
 use quorate_looking::context::cluster::Cluster;
@@ -68,19 +69,34 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         return Ok(result);
     };
     if !inventory::runtime_of(&super::context(call), call.host).has_host() {
-        super::pod::send(call, &plain.file, dest).await?;
+        let link = quorate_looking::pods::stand_in(&super::context(call), call.host).await;
+        sending(call, link.as_deref(), size, super::pod::send(call, &plain.file, dest)).await?;
         result.update(&dict! {"changed" => true, "dest" => dest});
         return Ok(result);
     }
     let to = dict! {"dest" => dest, "mode" => "0600"};
     let blob = files::blob(call, from).await?;
-    let copied = files::put(call, to, blob, size).await?;
+    let link = call.run.pool.link(call.target, call.become_).await.ok();
+    let copied = sending(call, link.as_deref(), size, files::put(call, to, blob, size)).await?;
     if copied.get("failed").is_some_and(Value::is_truthy) {
         return Ok(copied);
     }
     result.insert("changed", copied.get("changed").cloned());
     result.insert("dest", dest);
     Ok(result)
+}
+
+/// Shows how much of a snapshot has gone over a link.
+async fn sending<T>(
+    call: &EtcdCall<'_>,
+    link: Option<&Link>,
+    size: u64,
+    work: impl Future<Output = Result<T, TaskFailure>>,
+) -> Result<T, TaskFailure> {
+    let sent = || link.map_or(0, Link::bytes_sent);
+    let (before, what) = (sent(), format!("copying the snapshot to {}", call.host));
+    quorate_looking::transfer::watched(call.run, &what, || ((sent() - before).min(size), Some(size)), work)
+        .await?
 }
 
 /// The path of a snapshot, which is downloaded first if it is in a second location.

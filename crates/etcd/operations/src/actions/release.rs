@@ -8,6 +8,7 @@
 //! Not here: copying the programs to hosts, and which of them a member runs (role `etcd`).
 
 mod error;
+mod meter;
 
 use super::checked;
 use quorate_http::{self as http, HttpRequest};
@@ -20,6 +21,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use error::{ReadError, ReleaseError};
@@ -71,9 +73,18 @@ pub(super) async fn release(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
             .map_or_else(|| quorate_vars::shipped::cache().join("etcd"), PathBuf::from),
         check: call.check,
         environment,
+        meter: Arc::default(),
     };
-    let found = tokio::task::spawn_blocking(move || wanted.get_patiently(RETRY_PAUSE)).await;
-    found.map_err(|error| TaskFailure::action(error.to_string()))?.map_err(|error| {
+
+    let (meter, what) = (wanted.meter.clone(), format!("downloading etcd {}", wanted.version));
+    let mut thread = tokio::task::spawn_blocking(move || wanted.get_patiently(RETRY_PAUSE));
+    let found = quorate_looking::transfer::watched(call.run, &what, || meter.bytes(), &mut thread).await;
+    if found.is_err() {
+        // The thread deletes its partial file.
+        meter.cancel.cancel();
+        thread.await.ok();
+    }
+    found?.map_err(|error| TaskFailure::action(error.to_string()))?.map_err(|error| {
         let mut failure = TaskFailure::action(error.to_string());
         failure.result.insert("is_damaged", matches!(error, ReleaseError::Damaged { .. }));
         failure
@@ -105,13 +116,16 @@ struct ReleaseRequest {
     cache: PathBuf,
     check: bool,
     environment: HashMap<String, String>,
+    meter: Arc<meter::Meter>,
 }
 
 impl ReleaseRequest {
     fn get_patiently(&self, pause: Duration) -> Result<Dict, ReleaseError> {
         for pause in [pause, 2 * pause] {
             match self.get() {
-                Err(error) if error.may_pass() => std::thread::sleep(pause),
+                Err(error) if error.may_pass() && !self.meter.cancel.is_cancelled() => {
+                    std::thread::sleep(pause)
+                }
                 outcome => return outcome,
             }
         }
@@ -303,13 +317,14 @@ impl ReleaseRequest {
             proxy_environment: Some(self.environment.clone()),
             tls: http::TlsOptions::of_environment(|name| self.environment.get(name).cloned()),
             decompress: false,
+            cancel: self.meter.cancel.clone(),
             ..HttpRequest::get(url)
         };
         let response = http::fetch(&request)?;
         if !response.is_good() {
             return Err(ReadError::Status { code: response.status, message: response.message() });
         }
-        Ok(Box::new(response.body))
+        Ok(self.meter.clone().body(response))
     }
 
     fn result(&self, version: &str, programs: &[PathBuf], changed: bool) -> Dict {
@@ -415,6 +430,7 @@ mod tests {
             cache: cache.join("cache"),
             check: false,
             environment: HashMap::new(),
+            meter: Arc::default(),
         }
     }
 

@@ -15,8 +15,10 @@ use quorate_looking::context::cluster::{EtcdContext, inventories};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::facts::{self, Patience, Volumes};
 use quorate_looking::session::EtcdSession;
-use quorate_looking::{inventory, lock, salvage, trial};
-use quorate_planner::{Doubt, Facts, Finding, Inventory, Operation, Plan, Precaution, Request, Step};
+use quorate_looking::{inventory, lock, salvage, transfer, trial};
+use quorate_planner::{
+    Decision, Doubt, Facts, Finding, Inventory, Operation, Plan, Precaution, Request, Step,
+};
 use quorate_playbook::program;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
@@ -72,6 +74,8 @@ struct Progress {
     saved_ca: String,
     /// The notes of all plans so far.
     notes: Vec<String>,
+    /// Reports the progress of the present step.
+    watchers: tokio::task::JoinSet<()>,
     /// The task that asked last, and its answer.
     last: Option<(Arc<program::Step>, Result<Answer, TaskFailure>)>,
 }
@@ -137,6 +141,7 @@ impl Progress {
         guard: &Guard,
         on: &[String],
     ) -> Result<Answer, TaskFailure> {
+        self.watchers.abort_all();
         let context = EtcdContext::of(session.call);
         let mut inventory = inventory::of(&context, &session.cluster);
         for host in &mut inventory.hosts {
@@ -174,6 +179,11 @@ impl Progress {
         // A step without a file only talks to the cluster.
         if step.name().is_empty() && !is_dry(session) {
             Box::pin(cluster_steps::carry_out(session, &step)).await?;
+        }
+
+        if let Step::ForceNew { host, salvages: true, .. } = &step {
+            let size = self.facts.hosts.get(host).and_then(|report| Some(report.salvage.as_ref()?.size));
+            self.watchers.spawn(transfer::watch_salvage(EtcdContext::of(session.call), host.clone(), size));
         }
 
         // Notes come before the steps that they are about, and again at the end.
@@ -243,8 +253,10 @@ impl Progress {
         on: &[String],
     ) -> Result<Plan, TaskFailure> {
         if self.collected.is_some_and(|at| at.elapsed() < FRESH)
+            && let Some(before) = self.operation.clone()
             && let Some(plan) = self.operation.as_mut().and_then(Operation::next_without_facts)
         {
+            record(session, &Decision::new(before, None, Ok(&plan)));
             return Ok(plan);
         }
 
@@ -343,6 +355,12 @@ impl Progress {
         let operation = self.operation.get_or_insert_with(|| Operation::new(request.clone()));
         let so_far = operation.clone();
         let planned = operation.next(facts, inventory);
+        if !planned.as_ref().is_ok_and(|plan| plan.steps.is_empty() || plan.confirm.is_some()) {
+            record(
+                session,
+                &Decision::new(so_far.clone(), Some((facts.clone(), inventory.clone())), planned.as_ref()),
+            );
+        }
 
         // At once, in case the run is killed, and again at the end, when all hosts have members.
         let is_over = !planned.as_ref().is_ok_and(|plan| !plan.steps.is_empty());
@@ -408,6 +426,17 @@ impl Answer {
             Some(file) if !has_hosts => file,
             _ => step.name(),
         };
+    }
+}
+
+/// A run does not fail if its record cannot be written.
+fn record(session: &EtcdSession<'_>, decision: &Decision) {
+    if let Some(journal) = session.call.run.journal.get()
+        && !is_dry(session)
+        && !session.args.bool("show")
+        && let Ok(line) = quorate_looking::record::line(decision)
+    {
+        quorate_journal::decisions::append(&journal.id, &line).ok();
     }
 }
 

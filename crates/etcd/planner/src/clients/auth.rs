@@ -64,7 +64,7 @@ impl MemberNames {
 }
 
 /// A JSON gateway through which clients act as a user without a login.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Gateway {
     host: String,
     user: String,

@@ -65,7 +65,7 @@ impl Known {
 }
 
 /// An endpoint in a file on a host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, serde::Deserialize)]
 pub struct ClientEndpoint {
     /// The host.
     pub host: String,
@@ -90,18 +90,19 @@ impl fmt::Display for ClientEndpoint {
 }
 
 /// Who updates the endpoints in a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Keeper {
     /// `sync --clients`.
     Quorate,
     /// The same, once its host is in the group `etcd_clients`.
     Unlisted,
     /// Only the one who has written it.
+    #[default]
     Owner,
 }
 
 /// Endpoints that belong to no member, in files with the same keeper.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Stale {
     /// The endpoints.
     pub lines: Vec<ClientEndpoint>,

@@ -50,7 +50,7 @@ fn after_fatal(error: &str) -> &'static str {
 }
 
 /// Something about the clients that is wrong.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 #[expect(missing_docs, reason = "the message documents each variant")]
 pub enum Fault {
     #[error("{unit} is not running on {host}; `journalctl -u {}` there shows why", shell(.unit))]
@@ -65,7 +65,7 @@ pub enum Fault {
     #[error("cannot inspect Patroni on {host}: {why}")]
     Uninspected { host: String, why: String },
     #[error("Patroni on {host} does not work: {why}")]
-    LostEtcd { host: String, why: &'static str },
+    LostEtcd { host: String, why: String },
     #[error("{} on {host} cannot use etcd: {obstacle}", named(.release))]
     Blocked { host: String, release: Vec<u32>, obstacle: Obstacle },
     #[error(
@@ -83,7 +83,7 @@ pub enum Fault {
     #[error("PostgreSQL cluster {0} has no primary; `patronictl list` and Patroni's log show why")]
     NoPrimary(String),
     #[error("vip-manager on {host} does not work: {why}")]
-    Address { host: String, why: &'static str, managed: bool, unit: String },
+    Address { host: String, why: String, managed: bool, unit: String },
     #[error(
         "PostgreSQL cluster {0} took writes before, and takes none now; `patronictl list` and Patroni's log show why"
     )]
@@ -134,6 +134,12 @@ pub enum Fault {
     Stale(super::endpoints::Stale),
     #[error("PostgreSQL on {host} {why}; Patroni's log there shows why")]
     Postgres { host: String, why: String },
+    #[error("Patroni on {0} runs, but its PostgreSQL does not")]
+    Idle(String),
+    #[error(
+        "Patroni on {host} does not work, and none of its endpoints ({endpoints}) is one that a member advertises"
+    )]
+    Stray { host: String, endpoints: String },
     #[error("the backup timer is stopped")]
     TimerStopped(String),
     #[error("the last run of the backup timer has failed")]
@@ -161,6 +167,7 @@ pub enum Fault {
     )]
     VipNeedsLeader(String),
     #[error("{0}")]
+    #[serde(skip)]
     Leaky(Leaky),
     #[error(
         "{why}. {}, since changes of the cluster need them", match .copy {
@@ -205,6 +212,8 @@ impl Fault {
             | Self::Outdated(_)
             | Self::Stale(_)
             | Self::Postgres { .. }
+            | Self::Idle(_)
+            | Self::Stray { .. }
             | Self::TimerStopped(_)
             | Self::TimerFailed(_) => Severity::Attention,
             Self::NotSetUp(_)
@@ -220,6 +229,51 @@ impl Fault {
             | Self::Leaky(_)
             | Self::AppRenewed { .. } => Severity::Advice,
         }
+    }
+
+    /// Whether it says that this Patroni does not work.
+    pub fn is_about(&self, patroni: &Patroni) -> bool {
+        match self {
+            Self::Stopped { host, unit } => {
+                *host == patroni.host && patroni.unit.as_ref().is_none_or(|own| own == unit)
+            }
+            Self::Ends { host, .. }
+            | Self::LostEtcd { host, .. }
+            | Self::Blocked { host, .. }
+            | Self::Waits { host, .. }
+            | Self::Postgres { host, .. }
+            | Self::Stray { host, .. }
+            | Self::Idle(host) => *host == patroni.host,
+            Self::NoPrimary(scope) | Self::ReadOnly(scope) => scope == patroni.scope(),
+            Self::Astray(astray) => astray.program == patroni.program().to_string(),
+            _ => false,
+        }
+    }
+
+    /// The same for its vip-manager.
+    pub fn is_about_vip_of(&self, patroni: &Patroni) -> bool {
+        match self {
+            Self::Stopped { host, .. } => *host == patroni.host && !self.is_about(patroni),
+            Self::Address { host, .. } | Self::OtherName { host, .. } => *host == patroni.host,
+            Self::Astray(astray) => {
+                patroni.vip_program().is_some_and(|vip| astray.program == vip.to_string())
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether it is only a symptom, so that its cure is a guess.
+    pub fn lacks_cause(&self) -> bool {
+        matches!(
+            self,
+            Self::LostEtcd { .. }
+                | Self::Waits { .. }
+                | Self::Address { .. }
+                | Self::NoPrimary(_)
+                | Self::ReadOnly(_)
+                | Self::Postgres { .. }
+                | Self::Idle(_)
+        )
     }
 
     /// Whether it may pass by itself.
@@ -250,6 +304,11 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     let uninspected = clients.uninspected.iter().cloned();
     let mut faults: Vec<Fault> = uninspected.map(|(host, why)| Fault::Uninspected { host, why }).collect();
     faults.extend(clients.astray.iter().cloned().map(Fault::Astray));
+    let stray = |patroni: &Patroni| Fault::Stray {
+        host: patroni.host.clone(),
+        endpoints: patroni.endpoints.join(", "),
+    };
+    faults.extend(clients.strays.iter().map(stray));
     for patronis in clients.clusters() {
         faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
         for patroni in patronis {
@@ -286,15 +345,16 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 5] {
     let has_moved = patronis.iter().any(|it| it.api == Api::V3 && it.state != UnitState::Unreachable);
     let keys = clients.keys.get(&first.prefix).filter(|_| v2 == 0);
     let pause = patronis.iter().find_map(|it| clients.settings(it)).and_then(|settings| settings.pause);
+    let lacks_primary = keys.is_some_and(|keys| keys.leader.is_none());
     let expires = clients.has_auth_with(Behaviour::NEW_ERRORS);
     [
         match (v2, has_moved) {
             (0, _) => keys.is_none().then(|| Fault::Unread(scope())),
             (_, true) => Some(Fault::HalfMoved(scope())),
             // the move needs Patronis that work
-            (_, false) => patronis.iter().all(|it| it.waits.is_none()).then(|| Fault::OldApi(scope())),
+            (_, false) => patronis.iter().all(|it| !it.is_stuck()).then(|| Fault::OldApi(scope())),
         },
-        keys.filter(|keys| keys.leader.is_none()).map(|_| {
+        lacks_primary.then(|| {
             if pause == Some(PauseOwner::Operator) {
                 Fault::PausedWithoutPrimary(scope())
             } else {
@@ -337,8 +397,10 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
             error,
         }));
     }
-    let keys = clients.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3)?;
-    let lost = |host, why| blocked.unwrap_or(Fault::LostEtcd { host, why });
+    let Some(keys) = clients.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3) else {
+        return patroni.is_stuck().then_some(Fault::Idle(host));
+    };
+    let lost = |host, why: &str| blocked.unwrap_or(Fault::LostEtcd { host, why: why.to_owned() });
     let streams = keys.settings.is_some_and(|it| it.standby == Some(Standby::Stream));
     match clients.key(patroni) {
         None if !patroni.runs() => Some(Fault::Unreachable(host)),
@@ -375,7 +437,7 @@ fn of_vip_manager(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
     }
     vip.fault(clients.leads(patroni)).map(|why| Fault::Address {
         host,
-        why,
+        why: why.to_owned(),
         managed: vip.managed,
         unit: vip.unit.clone(),
     })

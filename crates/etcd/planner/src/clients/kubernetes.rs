@@ -17,7 +17,7 @@ pub struct ApiServer {
 }
 
 /// The end of a certificate of the control plane.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Expiry {
     /// Its file.
     pub file: String,

@@ -3,7 +3,7 @@
 use super::{Api, Behaviour, Clients, Patroni};
 
 /// A cause, with what the user does about it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 #[expect(missing_docs, reason = "the message documents each variant")]
 pub enum Obstacle {
     #[error("etcd's JSON gateway is off, which is the default with a configuration file")]
@@ -20,6 +20,10 @@ pub enum Obstacle {
         "the members reject its certificate: give it one of their CA. In a project with the CA's key, `quorate client NAME` writes one"
     )]
     Rejected,
+    #[error(
+        "the members demand a certificate, and it sends none: set `cert` and `key` in its section for etcd"
+    )]
+    NoCertificate,
     #[error(
         "its certificate has a common name, which etcd's JSON gateway rejects while authentication is on: give it one of the \
          same CA without that name, and set `username` and `password` of an etcd user with its rights in the section `etcd3` \
@@ -62,6 +66,9 @@ impl Obstacle {
             // the settings on a host that does not answer are unknown
             _ if !patroni.runs() => None,
             (Api::V2, Some(Self::NoGateway)) => Some(Self::NoV2),
+            (_, Some(Self::Rejected)) if patroni.credentials.certificate.is_none() => {
+                Some(Self::NoCertificate)
+            }
             (Api::V3, None) if lacks_login && !patroni.managed => Some(Self::NoLogin),
             (Api::V3, None) if clients.locks_out(patroni) => Some(Self::ListsBeforeLogin),
             (_, logged) => logged,

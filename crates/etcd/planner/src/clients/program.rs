@@ -101,14 +101,14 @@ impl Patroni {
 }
 
 /// A running program that has no endpoint of a member, and shows no sign of another way to the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 #[error(
     "{program} runs, but does not use this cluster: none of its endpoints ({endpoints}) is a member's. Correct them, and \
      restart it. If it is meant to use another cluster, set etcd_client_of for its host, or take the host out of the group \
      etcd_clients"
 )]
 pub struct Astray {
-    program: String,
+    pub(super) program: String,
     endpoints: String,
     /// etcd has the keys of its PostgreSQL cluster.
     pub(super) belongs: bool,

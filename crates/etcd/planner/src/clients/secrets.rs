@@ -8,7 +8,7 @@ pub const VAULT: &str = "files/keys.vault";
 pub const UNPACK: &str = "quorate vault decrypt --output - files/keys.vault | tar -xz -C files";
 
 /// Where a project has a copy of its keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum KeyCopy {
     /// In [`VAULT`].
     Vault,

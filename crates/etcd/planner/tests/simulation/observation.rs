@@ -133,6 +133,7 @@ impl World {
                 .into_iter()
                 .collect(),
             dated_flags: Vec::new(),
+            has_separate_log: false,
             is_disabled: host.is_disabled,
             config_file: (host.configured && !host.keeps_files).then(|| CONFIGURATION.into()),
             certificate_ends: host.expiring.then_some(10 * 86_400),

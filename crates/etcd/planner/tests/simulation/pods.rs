@@ -13,6 +13,7 @@ pub(crate) struct Pod {
     pub(crate) restores_itself: bool,
     /// No node takes it.
     pub(crate) waits: bool,
+    pub(crate) is_unready: bool,
 }
 
 impl Host {
@@ -78,7 +79,7 @@ impl World {
 
     /// What is known about a pod, of all that its volume has.
     pub(crate) fn as_pod(&self, at: usize, whole: MemberReport) -> MemberReport {
-        let (host, Pod { is_held, loses_data, restores_itself, waits }) =
+        let (host, Pod { is_held, loses_data, restores_itself, waits, is_unready }) =
             (&self.hosts[at], self.hosts[at].in_set.clone());
         let process = match host {
             _ if is_held => Process::Stopped,
@@ -94,6 +95,7 @@ impl World {
             loses_data,
             restores_itself,
             waits,
+            unready: is_unready.then(|| "Readiness probe failed".to_owned()),
             is_unread: !is_read && !has_said,
             ..PodReport::default()
         });

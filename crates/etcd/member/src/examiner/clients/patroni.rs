@@ -3,6 +3,7 @@
 use super::{is_ours, service};
 use crate::examiner::network::{LISTENING, sockets};
 use crate::examiner::{Process, entries, now, output, text};
+use quorate_host::Unread;
 use quorate_host::clients::{Patroni, Postgres, Secret};
 use quorate_module::Ctx;
 use quorate_system::glob::glob;
@@ -30,10 +31,10 @@ fn fatal_error(log: &str) -> Option<&str> {
     Some(last?.split_once("CRITICAL: ")?.1)
 }
 
-pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<Patroni> {
+pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Result<Vec<Patroni>, Unread> {
     let (mut all, mut without_unit) = (Vec::new(), Vec::new());
     if is_ours(OURS) {
-        all.push(describe(ctx, OURS, Some("patroni"), None));
+        all.push(describe(ctx, OURS, Some("patroni"), None)?);
     }
     for process in processes {
         let Some((program, config)) = invocation(&process.words("cmdline"), &process.link("cwd")) else {
@@ -48,7 +49,7 @@ pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<Patroni> {
                 && (!config.is_empty() || other.service.as_ref().is_some_and(|it| it.unit == unit))
         };
         if (Path::new(&config).exists() || !variables(*process).is_empty()) && !all.iter().any(is_same) {
-            all.push(describe(ctx, &config, Some(&unit), program.parent()));
+            all.push(describe(ctx, &config, Some(&unit), program.parent())?);
         }
     }
     let uses_etcd = |path: &PathBuf| {
@@ -61,9 +62,9 @@ pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<Patroni> {
         && let Some(config) = USUAL.iter().flat_map(|pattern| glob(pattern, None)).find(uses_etcd)
     {
         let config = config.display().to_string();
-        all.push(describe(ctx, &config, (!without_unit.contains(&config)).then_some("patroni"), None));
+        all.push(describe(ctx, &config, (!without_unit.contains(&config)).then_some("patroni"), None)?);
     }
-    all
+    Ok(all)
 }
 
 fn is_patroni(word: &str) -> bool {
@@ -84,18 +85,19 @@ fn variables(process: Process) -> Secret {
 }
 
 /// `programs` is the directory of the running one.
-fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>) -> Patroni {
+fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>) -> Result<Patroni, Unread> {
     let is_part = |path: &PathBuf| path.extension().is_some_and(|end| end == "yml" || end == "yaml");
     let files = [PathBuf::from(config)].into_iter().chain(entries(config).into_iter().filter(is_part));
     let texts: Vec<Secret> = files.filter(|path| path.is_file()).map(|path| text(path).into()).collect();
     let beside =
         programs.map(|folder| folder.join("patronictl")).filter(|it| it.is_absolute() && is_executable(it));
     let patronictl = beside.map(|path| path.display().to_string()).or_else(|| ctx.which("patronictl"));
-    let service = unit.map(|unit| service::describe(ctx, unit, config));
+    let service = unit.map(|unit| service::describe(ctx, unit, config)).transpose()?;
     let main = service.as_ref().and_then(|it| it.pid).map(|pid| Process(pid.into()));
     let environment = main.map(variables).unwrap_or_default();
-    let log =
-        main.map(|it| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "8", &format!("_PID={}", it.0)]));
+    let log = main.and_then(|it| {
+        output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "8", &format!("_PID={}", it.0)]).into_seen()
+    });
     let (log, is_ours) = (log.unwrap_or_default(), is_ours(config));
     let waits = main.is_some_and(|main| waits(main, &log));
     let complaint = log.lines().rfind(|line| COMPLAINTS.iter().any(|words| line.contains(words)));
@@ -106,8 +108,9 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
         .or_else(|| texts.iter().rev().find_map(|text| data_directory(text)));
     let postgres = data.map(postgres).unwrap_or_default();
     let idle = unit.filter(|_| main.is_none() || !(postgres.is_primary || postgres.replicates));
-    let earlier = idle.map(|unit| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "20", "-u", unit]));
-    Patroni {
+    let earlier = idle
+        .and_then(|unit| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "20", "-u", unit]).into_seen());
+    Ok(Patroni {
         fatal: earlier.as_deref().and_then(fatal_error).map(str::to_owned),
         config: config.to_owned(),
         is_file: Path::new(config).is_file(),
@@ -125,7 +128,7 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
         environment,
         service,
         patronictl,
-    }
+    })
 }
 
 fn data_directory(config: &str) -> Option<&str> {
@@ -181,6 +184,7 @@ fn postgres(data: &str) -> Postgres {
         data: data.to_owned(),
         identifier: read.ok().map(|()| u64::from_ne_bytes(identifier)),
         settings: text(file("patroni.dynamic.json")).into(),
+        runs,
         is_primary: runs && !file("standby.signal").exists() && !file("recovery.conf").exists(),
         replicates: runs && Process::all().iter().any(receives),
     }

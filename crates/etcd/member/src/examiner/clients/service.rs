@@ -4,6 +4,7 @@ use crate::examiner::network::{ESTABLISHED, sockets};
 use crate::examiner::shared::unit_properties;
 use crate::examiner::{Process, entries, output, text};
 use jiff::Timestamp;
+use quorate_host::Unread;
 use quorate_host::clients::{Activity, Service};
 use quorate_module::Ctx;
 use std::path::PathBuf;
@@ -20,21 +21,23 @@ pub(super) fn unit_of(ctx: &Ctx, process: Process) -> Option<String> {
 }
 
 /// A unit whose program reads this file or directory.
-pub(super) fn describe(ctx: &Ctx, unit: &str, config: &str) -> Service {
+pub(super) fn describe(ctx: &Ctx, unit: &str, config: &str) -> Result<Service, Unread> {
     let show = |options: &[&str]| {
         output(ctx, &[&["env", "TZ=UTC", "systemctl", "show", PROPERTIES], options, &["--", unit]].concat())
+            .known()
     };
     // before release 247, systemd prints only seconds
-    let shown = Some(show(&["--timestamp=us+utc"]))
-        .filter(|it| it.contains("ActiveState="))
-        .unwrap_or_else(|| show(&[]));
+    let shown = match show(&["--timestamp=us+utc"])? {
+        Some(shown) if shown.contains("ActiveState=") => shown,
+        _ => show(&[])?.unwrap_or_default(),
+    };
     let get =
         |name: &str| shown.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap_or("");
     let (pid, started) =
         (get("MainPID").parse::<u32>().ok().filter(|pid| *pid != 0), time(get("ExecMainStartTimestamp")));
     let main = Vec::from_iter(pid.map(|pid| Process(pid.into())));
     let own = sockets(ESTABLISHED, &main).into_iter().filter(|socket| socket.owner.is_some());
-    Service {
+    Ok(Service {
         unit: unit.to_owned(),
         activity: match get("ActiveState") {
             "active" | "activating" | "reloading" => Activity::Running,
@@ -50,7 +53,7 @@ pub(super) fn describe(ctx: &Ctx, unit: &str, config: &str) -> Service {
         knows_config: config.is_empty() || started.is_some_and(|started| is_unchanged(config, started)),
         record: text(format!("/var/lib/quorate/{unit}")).lines().next().unwrap_or_default().to_owned(),
         connections: own.map(|socket| socket.peer).collect(),
-    }
+    })
 }
 
 /// A time such as `Wed 2026-12-30 09:21:09.123456 UTC`.

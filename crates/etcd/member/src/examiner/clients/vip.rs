@@ -3,8 +3,8 @@
 use super::{is_ours, service};
 use crate::examiner::settings::StartSettings;
 use crate::examiner::{Process, file_name, output, text};
-use quorate_host::Runtime;
 use quorate_host::clients::VipManager;
+use quorate_host::{Runtime, Unread};
 use quorate_module::Ctx;
 use quorate_system::glob::glob;
 use quorate_value::dict;
@@ -15,7 +15,7 @@ const PROGRAM: &str = "vip-manager";
 /// The configuration that `pgsql.yml` writes.
 const OURS: &str = "/etc/default/vip-manager.yml";
 
-pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<VipManager> {
+pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Result<Vec<VipManager>, Unread> {
     let running = processes.iter().filter(|process| process.name() == PROGRAM);
     let running = running.filter_map(|process| Some((service::unit_of(ctx, *process)?, Some(*process))));
     // Packages leave a sample file, so a stopped one counts only if pgsql.yml has set it up, or its unit is enabled.
@@ -31,14 +31,14 @@ pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Vec<VipManager> {
     let mut all: Vec<VipManager> = Vec::new();
     for (unit, process) in running.chain(stopped.map(|unit| (unit, None))) {
         if all.iter().all(|other| other.service.unit != unit) {
-            all.push(describe(ctx, &unit, process));
+            all.push(describe(ctx, &unit, process)?);
         }
     }
-    all
+    Ok(all)
 }
 
 /// Without a process, it has what its unit would start with.
-fn describe(ctx: &Ctx, unit: &str, process: Option<Process>) -> VipManager {
+fn describe(ctx: &Ctx, unit: &str, process: Option<Process>) -> Result<VipManager, Unread> {
     let (words, variables, directory) = if let Some(process) = process {
         (process.words("cmdline"), process.words("environ"), process.link("cwd"))
     } else {
@@ -57,15 +57,19 @@ fn describe(ctx: &Ctx, unit: &str, process: Option<Process>) -> VipManager {
         .filter(|it| !it.is_empty())
         .map(|it| Path::new("/").join(directory).join(it).display().to_string());
     let config = config.unwrap_or_default();
-    VipManager {
+    Ok(VipManager {
         is_ours: is_ours(&config),
         text: text(&config).into(),
         words: words.join("\n").into(),
         environment: variables.join("\n").into(),
-        service: service::describe(ctx, unit, &config),
-        release: release(&output(ctx, &[PROGRAM, "--version"])).unwrap_or_default().to_owned(),
+        service: service::describe(ctx, unit, &config)?,
+        release: output(ctx, &[PROGRAM, "--version"])
+            .seen()
+            .and_then(|printed| release(printed))
+            .unwrap_or_default()
+            .to_owned(),
         config,
-    }
+    })
 }
 
 fn release(printed: &str) -> Option<&str> {

@@ -1,0 +1,144 @@
+//! What was seen of each member and client that does not work.
+//!
+//! **Invariant:** no rule is asked, so a wrong or missing one hides nothing.
+
+use std::collections::BTreeSet;
+
+use quorate_host::Reading;
+use quorate_host::excerpt::{is_complaint, last_distinct, printable};
+use quorate_host::log::UNRECOGNIZED;
+use quorate_host::surroundings::Line;
+use quorate_planner::facts::Health;
+use serde::Serialize;
+
+use crate::cluster::{Cluster, Member};
+use crate::text::one_line;
+
+/// Seconds for which an error of a running member tells about its present state.
+const RECENT: f64 = 180.0;
+
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Evidence {
+    /// Such as `etcd on db1`.
+    pub(crate) of: String,
+    pub(crate) lines: Vec<String>,
+}
+
+pub(crate) fn all(cluster: &Cluster) -> Vec<Evidence> {
+    let logged = |lines: &[String]| lines.iter().map(|line| format!("its log: {line}")).collect::<Vec<_>>();
+    let members = cluster.members.iter().map(|it| (format!("etcd on {}", it.label), of_member(cluster, it)));
+    let pods = cluster.facts.hosts.values().filter_map(|report| report.pod.as_ref()).map(|pod| {
+        let probe = Vec::from_iter(pod.unready.as_ref().map(|why| format!("it is not ready: {why}")));
+        (format!("the pod {}", pod.name), [logged(&pod.errors), probe].concat())
+    });
+    let clients = cluster.traces.iter().map(|(name, trace)| {
+        let log = match &trace.log {
+            Reading::Seen(lines) => logged(lines),
+            Reading::Absent => vec!["no log of it was found".to_owned()],
+            Reading::Unknown(why) => vec![format!("its log was not read, since {why}")],
+        };
+        (name.clone(), [log, trace.notes.clone()].concat())
+    });
+
+    let each = members.chain(pods).chain(clients).filter(|(_, lines)| !lines.is_empty());
+    each.map(|(of, lines)| Evidence {
+        of: one_line(&of),
+        lines: lines.iter().map(|it| one_line(it)).collect(),
+    })
+    .collect()
+}
+
+/// Of a member that works, only the settings that are written and not in effect.
+fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
+    let seen = &cluster.facts.cluster;
+    let works = *cluster.health(member) == Health::Healthy
+        && !seen.no_space
+        && !seen.corrupt
+        && !cluster.is_foreign(member);
+
+    // A member logs why it rejects a client.
+    let mut lines = if works && cluster.traces.is_empty() { Vec::new() } else { errors(member, works) };
+    lines.extend(
+        member.setup.pending().into_iter().chain(member.setup.ignored()).map(|line| printable(&line)),
+    );
+    if !works {
+        lines.extend(unrecognized(member));
+        lines.extend(unlike_the_others(cluster, member).iter().map(|line| printable(line)));
+        lines.extend(member.state.newer.iter().map(|path| format!("{path} is newer than its process")));
+        let filters =
+            member.state.filters.seen().into_iter().flat_map(|it| it.nft.iter().chain(&it.iptables));
+        let drops =
+            filters.filter(|rule| ["drop", "reject"].iter().any(|it| rule.to_lowercase().contains(it)));
+        let has_failed =
+            cluster.members.iter().flat_map(|it| &it.state.peers).any(|probe| probe.ms.is_empty());
+        lines.extend(
+            drops.filter(|_| has_failed).take(3).map(|rule| format!("its packet filter has: {rule}")),
+        );
+    }
+    lines
+}
+
+fn errors(member: &Member, works: bool) -> Vec<String> {
+    let all = member.log_since_ready();
+    // The last minutes of a member that has ended may be long ago.
+    let end = all.last().filter(|_| member.setup.pid().is_none()).and_then(|line| line.age).unwrap_or(0.0);
+    let tells = |line: &&Line| {
+        let is_recent = line.age.is_none_or(|age| age < end + RECENT);
+        let is_of_client = ["rejected", "auth", "permission"].iter().any(|word| line.text.contains(word));
+        is_recent && is_complaint(&line.text) && (is_of_client || !works)
+    };
+
+    // Last, so that no later complaint pushes it out.
+    let lines = all.iter().filter(tells).chain(member.last_error()).map(|line| line.text.as_str());
+    last_distinct(lines).iter().map(|line| format!("its log: {line}")).collect()
+}
+
+fn unrecognized(member: &Member) -> Option<String> {
+    let logged = member.lines().iter().filter_map(|line| Some(line.text.split_once(UNRECOGNIZED)?.1));
+    let is_set = |name: &&str| member.setup.launcher.variables.iter().any(|(set, _)| set == name);
+    let names: BTreeSet<&str> = logged.map(|name| name.trim_matches([':', ' '])).filter(is_set).collect();
+    (!names.is_empty()).then(|| format!("etcd does not know {}", Vec::from_iter(names).join(", ")))
+}
+
+/// The settings in which all others agree and this member does not, and those that it must not share with them.
+fn unlike_the_others(cluster: &Cluster, member: &Member) -> Vec<String> {
+    let others: Vec<&Member> =
+        cluster.others(member).filter(|it| !it.setup.all_current().is_empty()).collect();
+    let Some(first) = others.first().filter(|_| !member.setup.all_current().is_empty()) else {
+        return Vec::new();
+    };
+    let shape = |of: &Member, name: &str| {
+        let value = of.setup.current(name)?;
+        if name.starts_with("initial-cluster") {
+            return Some(Vec::from_iter(value.split(',').collect::<BTreeSet<_>>()).join(","));
+        }
+        let hosts = [of.setup.peer(), of.setup.client()].map(|url| url.address().host.clone());
+        Some(
+            hosts
+                .iter()
+                .fold(value.to_owned(), |value, host| value.replace(host, "@"))
+                .replace(of.setup.name(), "@"),
+        )
+    };
+
+    let names: BTreeSet<&String> =
+        [member, first].into_iter().flat_map(|it| it.setup.all_current().keys()).collect();
+    let differs = |name: &&String| {
+        let usual = shape(first, name);
+        member.setup.current(name) != first.setup.current(name)
+            && shape(member, name) != usual
+            && others.iter().all(|other| shape(other, name) == usual)
+    };
+    let sentence = |name: &String| {
+        let [own, usual] = [member, first].map(|it| it.setup.current(name).unwrap_or("not set"));
+        format!("{name}: {own} here, and {usual} on {}", first.label)
+    };
+    let mut lines: Vec<String> = names.into_iter().filter(differs).map(sentence).collect();
+
+    for name in ["name", "initial-advertise-peer-urls"] {
+        let Some(own) = member.setup.current(name) else { continue };
+        let twin = others.iter().find(|other| other.setup.current(name) == Some(own));
+        lines.extend(twin.map(|twin| format!("{name}: {own} here, and the same on {}", twin.label)));
+    }
+    lines
+}

@@ -1,0 +1,132 @@
+//! Collects what each client that does not work says, and repeats its request from its host with its settings.
+
+use super::{Inspected, script};
+use crate::context::cluster::EtcdContext;
+use crate::discovery::host::{Host, Route, Routes};
+use crate::patroni::host::Instance;
+use crate::report;
+use futures::future::join_all;
+use quorate_etcd::kv::ReadConsistency;
+use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberClient};
+use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
+use quorate_host::excerpt::printable;
+use quorate_host::surroundings::ClientFiles;
+use quorate_host::{Question, Reading};
+use quorate_planner::clients::{Fault, UnitState};
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+impl Inspected {
+    /// The clients that these faults are about, each by a name such as `Patroni on db1`.
+    pub async fn traces(&self, context: &EtcdContext, faults: &[Fault]) -> Vec<(String, ClientTrace)> {
+        let all = || self.instances.iter().map(|(it, _)| it).filter(|it| it.state != UnitState::Unreachable);
+        let patronis = all().filter(|it| faults.iter().any(|fault| fault.is_about(it)));
+        let vips = all().filter(|it| faults.iter().any(|fault| fault.is_about_vip_of(it)));
+
+        let mut traces = join_all(patronis.map(|it| of_patroni(context, it))).await;
+        traces.extend(join_all(vips.map(|it| of_vip_manager(context, it))).await.into_iter().flatten());
+        for fault in faults {
+            if let Fault::ApiServer { host, .. } = fault {
+                let client =
+                    TracedClient { pod: Some("kube-apiserver".to_owned()), ..TracedClient::default() };
+                traces.push((format!("the API server on {host}"), ask(context, host, client).await));
+            }
+        }
+        traces
+    }
+}
+
+async fn ask(context: &EtcdContext, host: &str, client: TracedClient) -> ClientTrace {
+    let question = Question { client: Some(client), ..Question::default() };
+    let report = Box::pin(report::ask(context, host, question, script::TIMEOUT)).await;
+    let trace = report.and_then(|report| report.client.ok_or(report::NoReport::Lost));
+    trace.unwrap_or_else(|why| ClientTrace { log: Reading::unfinished(why.to_string()), notes: Vec::new() })
+}
+
+/// What a client connects with.
+fn credentials(request: &ClientRequest) -> String {
+    let part = |what: &str, value: Option<&String>| {
+        value.map_or(format!("no {what}"), |it| format!("the {what} {it}"))
+    };
+    format!(
+        "it has {}, {} and {}",
+        part("CA", request.ca.as_ref()),
+        part("certificate", request.certificate.as_ref()),
+        part("login", request.login.as_ref().map(|(name, _)| name))
+    )
+}
+
+async fn of_patroni(context: &EtcdContext, patroni: &Instance) -> (String, ClientTrace) {
+    let mut trace = ask(context, &patroni.host, patroni.traced.clone()).await;
+    trace.notes.extend(patroni.traced.request.as_ref().map(credentials));
+    if !patroni.variables.is_empty() {
+        trace.notes.push(format!("its process has the variables {}", patroni.variables.join(", ")));
+    }
+    if patroni.process.is_some() && !patroni.knows_config {
+        trace.notes.push(format!("{} is newer than its process", patroni.config));
+    }
+    (patroni.program().to_string(), trace)
+}
+
+async fn of_vip_manager(context: &EtcdContext, patroni: &Instance) -> Option<(String, ClientTrace)> {
+    let (vip, (request, awaited)) = patroni.vip.as_ref().zip(patroni.vip_request.as_ref())?;
+    let client = TracedClient { unit: Some(vip.unit.clone()), ..TracedClient::default() };
+    let mut trace = ask(context, &patroni.host, client).await;
+
+    let source = if request.urls.is_empty() { "Patroni's REST API" } else { "etcd" };
+    trace.notes.push(format!(
+        "it waits until {source} answers `{awaited}` for `{}`. As the leader, this Patroni writes `{}` to `{}leader`",
+        request.key, patroni.name, patroni.prefix
+    ));
+    if vip.uses_v2 {
+        trace.notes.push("its release reads etcd's v2 API, so its request was not repeated".to_owned());
+    } else if let Ok(host) = Host::open(context, &patroni.host).await.map(Arc::new) {
+        let answers = join_all(request.urls.iter().map(|url| Box::pin(read_key(&host, request, url)))).await;
+        trace.notes.extend(request.urls.iter().zip(answers).map(|(url, answer)| {
+            printable(&match answer {
+                Ok(Some(value)) if value == awaited.as_bytes() => {
+                    format!("its request to {url} gets that value")
+                }
+                Ok(Some(_)) => format!("its request to {url} gets another value"),
+                Ok(None) => format!("its request to {url} finds no such key"),
+                Err(why) => format!("its request to {url} fails: {why}"),
+            })
+        }));
+    }
+
+    trace.notes.push(credentials(request));
+    trace.notes.extend((!vip.knows_config).then(|| format!("{} is newer than its process", vip.config)));
+    Some((format!("vip-manager on {}", patroni.host), trace))
+}
+
+/// vip-manager speaks gRPC, which the helper does not. So the controller asks, over a connection from that host.
+async fn read_key(host: &Arc<Host>, request: &ClientRequest, url: &str) -> Result<Option<Vec<u8>>, String> {
+    let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
+    let endpoint = url.parse::<Endpoint>().map_err(|error| error.to_string())?;
+    let identity = match request.ca.clone() {
+        Some(ca) => {
+            let files =
+                ClientFiles { ca, pair: request.certificate.clone().zip(request.private_key.clone()) };
+            let keys = host.keys(&files).await.ok_or("the files of its certificates cannot be read")?;
+            Some(keys.identity().map_err(|error| error.to_string())?)
+        }
+        None => None,
+    };
+
+    let address = endpoint.address();
+    let route =
+        Route { host: host.clone(), public: address.clone(), local: address.clone(), container: None };
+    let login = request
+        .login
+        .as_ref()
+        .map(|(name, password)| EtcdLogin::new(name, Zeroizing::new((**password).to_owned())));
+    let access = Access { login, ..Routes(vec![route]).access(identity) };
+
+    let read = async {
+        MemberClient::connect(&endpoint, &access)
+            .await?
+            .get(request.key.as_bytes(), ReadConsistency::Linearizable)
+            .await
+    };
+    Ok(Box::pin(read).await.map_err(|error| error.to_string())?.map(|entry| entry.value))
+}

@@ -1,0 +1,144 @@
+//! Reads the log of a client that does not work, and repeats Patroni's first requests with its settings.
+//!
+//! **Invariant:** the requests only read, and no value of a key is returned.
+
+use crate::examiner::{files, log};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
+use quorate_host::excerpt::{of_log, printable};
+use quorate_host::surroundings::Hindrance;
+use quorate_host::{Reading, Unread};
+use quorate_http::{HttpError, HttpRequest, TlsOptions};
+use quorate_module::Ctx;
+use serde_json::{Value as Json, json};
+use std::io::Read as _;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(5);
+const MOST_ENDPOINTS: usize = 7;
+
+pub(in crate::examiner) fn trace(ctx: &Ctx, client: &TracedClient) -> ClientTrace {
+    let log = Reading::from(whole_log(ctx, client)).map(|text| of_log(&text));
+    let Some(request) = &client.request else { return ClientTrace { log, notes: Vec::new() } };
+
+    // The requests run as root, so the client's own access to its files is checked apart.
+    let files = [&request.ca, &request.certificate, &request.private_key];
+    let files: Vec<String> = files.into_iter().flatten().cloned().collect();
+    let refusals = files::access(request.user.as_deref(), &[], &[], &files).into_iter();
+    let mut notes: Vec<String> = refusals
+        .map(|refusal| match refusal.problem {
+            Hindrance::Missing => format!("{} does not exist", refusal.path),
+            _ => format!("its user cannot read {}: {} has {}", refusal.path, refusal.at, refusal.rights),
+        })
+        .collect();
+
+    std::thread::scope(|scope| {
+        let each =
+            request.urls.iter().take(MOST_ENDPOINTS).map(|url| scope.spawn(move || repeat(request, url)));
+        notes.extend(each.collect::<Vec<_>>().into_iter().filter_map(|thread| thread.join().ok()));
+    });
+    ClientTrace { log, notes }
+}
+
+fn whole_log(ctx: &Ctx, client: &TracedClient) -> Result<Option<String>, Unread> {
+    let mut text = match &client.unit {
+        Some(unit) => log::printed(ctx, &["journalctl", "-q", "-o", "cat", "-n", "200", "--unit", unit])?,
+        None => String::new(),
+    };
+    text.extend(client.log.as_ref().map(|file| log::tail(file.as_ref())));
+    text.extend(client.pod.as_deref().map(log::of_pod));
+    Ok(Some(text).filter(|text| !text.is_empty()))
+}
+
+fn repeat(request: &ClientRequest, url: &str) -> String {
+    let mut session = Session { request, url, token: None };
+    printable(&match if request.is_v2 { session.read_v2() } else { session.read_v3() } {
+        Ok((members, keys)) => {
+            let keys: Vec<&str> = keys.iter().map(|key| key.trim_start_matches(&request.key)).collect();
+            let keys = if keys.is_empty() { "none".to_owned() } else { keys.join(", ") };
+            format!(
+                "its request to {url} works. The members advertise {members}, and the keys below {} are: {keys}",
+                request.key
+            )
+        }
+        Err(why) => format!("its request to {url}{why}"),
+    })
+}
+
+/// The client URLs of the members, and the names of the keys. An error begins with the path that has failed.
+type Answer = Result<(String, Vec<String>), String>;
+
+struct Session<'a> {
+    request: &'a ClientRequest,
+    url: &'a str,
+    token: Option<String>,
+}
+
+impl Session<'_> {
+    fn read_v2(&self) -> Answer {
+        let members = self.send("/v2/machines", None)?;
+        let listed = match self.send(&format!("/v2/keys{}", self.request.key), None) {
+            Err(why) if why.contains("Key not found") => Json::Null,
+            answer => answer?,
+        };
+        let keys = items(&listed["node"]["nodes"]).filter_map(|node| node["key"].as_str());
+        Ok((members.as_str().unwrap_or_default().to_owned(), keys.map(str::to_owned).collect()))
+    }
+
+    fn read_v3(&mut self) -> Answer {
+        if let Some((name, password)) = &self.request.login {
+            match self.send("/v3/auth/authenticate", Some(json!({"name": name, "password": password}))) {
+                Err(why) if why.contains("not enabled") => {}
+                answer => self.token = answer?["token"].as_str().map(str::to_owned),
+            }
+        }
+
+        let list = self.send("/v3/cluster/member/list", Some(json!({})))?;
+        let members =
+            items(&list["members"]).flat_map(|member| items(&member["clientURLs"])).filter_map(Json::as_str);
+
+        let (start, end) = (&self.request.key, format!("{}0", self.request.key.trim_end_matches('/')));
+        let range = json!({"key": STANDARD.encode(start), "range_end": STANDARD.encode(end), "keys_only": true, "limit": 20});
+        let found = self.send("/v3/kv/range", Some(range))?;
+        let name = |entry: &Json| String::from_utf8(STANDARD.decode(entry["key"].as_str()?).ok()?).ok();
+        Ok((members.collect::<Vec<_>>().join(", "), items(&found["kvs"]).filter_map(name).collect()))
+    }
+
+    fn send(&self, path: &str, body: Option<Json>) -> Result<Json, String> {
+        let ClientRequest { ca, certificate, private_key, login, is_v2, .. } = self.request.clone();
+        let request = HttpRequest {
+            method: if body.is_some() { "POST" } else { "GET" }.to_owned(),
+            body: body.map(|body| body.to_string().into_bytes()),
+            headers: self.token.iter().map(|token| ("Authorization".to_owned(), token.clone())).collect(),
+            credentials: login.filter(|_| is_v2).map(|(name, password)| (name, (*password).to_owned())),
+            force_basic_auth: is_v2,
+            tls: TlsOptions {
+                ca_path: ca,
+                client_cert: certificate,
+                client_key: private_key,
+                ..TlsOptions::default()
+            },
+            timeout: PATIENCE,
+            ..HttpRequest::get(&format!("{}{path}", self.url))
+        };
+
+        let mut response = quorate_http::fetch(&request).map_err(|error| match error {
+            HttpError::Connect(why) | HttpError::Broken(why) => format!("{path} fails: {why}"),
+            HttpError::Nonsense(_) => format!("{path} gets no answer in HTTP/1"),
+            other => format!("{path} fails: {other}"),
+        })?;
+        let mut text = String::new();
+        (&mut response.body)
+            .take(1 << 20)
+            .read_to_string(&mut text)
+            .map_err(|error| format!("{path} fails: {error}"))?;
+        if !response.is_good() {
+            return Err(format!("{path} gets the status {}: {}", response.status, text.trim()));
+        }
+        Ok(serde_json::from_str(&text).unwrap_or(Json::String(text)))
+    }
+}
+
+fn items(list: &Json) -> impl Iterator<Item = &Json> {
+    list.as_array().into_iter().flatten()
+}
