@@ -8,8 +8,8 @@
 
 use super::relay::{self, HostRequest};
 use super::{
-    Etcd, FleetAddress, FleetError, FleetState, LEASE_SECONDS, LeadEntry, WorkerEntry, entry_json, new_id,
-    new_key, parse_entry, parse_public_key,
+    Etcd, FleetAddress, FleetError, LEASE_SECONDS, LeadEntry, WorkerEntry, entry_json, new_id, new_key,
+    parse_entry, parse_public_key,
 };
 use quorate_connect::{ConnectError, Pool};
 use quorate_etcd::lock::EtcdLock;

@@ -99,7 +99,7 @@ fn forget(cluster: &mut Cluster, at: usize, kind: u64) {
         2 => member.metrics = Reading::unfinished(why),
         3 => member.trial = Trial::Inconclusive(why.to_owned()),
         4 => {
-            (member.state, member.clock) = (Surroundings::unknown(&Unread::Unfinished(why.to_owned())), None)
+            (member.state, member.clock) = (Surroundings::unknown(&Unread::Unfinished(why.to_owned())), None);
         }
         5 => (cluster.differing, cluster.contents) = (Reading::unfinished(why), Reading::unfinished(why)),
         6 => {

@@ -20,7 +20,7 @@ fn mask(value: &mut Json) {
     let is_secret = |name: &str| !without_secrets(&format!("{name}=")).ends_with('=');
     match value {
         Json::String(text) => {
-            *text = scrub_recorded(text).split('\n').map(without_secrets).collect::<Vec<_>>().join("\n")
+            *text = scrub_recorded(text).split('\n').map(without_secrets).collect::<Vec<_>>().join("\n");
         }
         // A variable or a flag comes before its value.
         Json::Array(items) => {
@@ -31,7 +31,7 @@ fn mask(value: &mut Json) {
             }
         }
         Json::Object(fields) => {
-            fields.iter_mut().for_each(|(name, field)| mask_or_hide(field, is_secret(name)))
+            fields.iter_mut().for_each(|(name, field)| mask_or_hide(field, is_secret(name)));
         }
         _ => {}
     }
@@ -39,9 +39,9 @@ fn mask(value: &mut Json) {
 
 fn mask_or_hide(value: &mut Json, is_secret: bool) {
     if is_secret && value.is_string() {
-        *value = quorate_playbook::secrets::STARS.into()
+        *value = quorate_playbook::secrets::STARS.into();
     } else {
-        mask(value)
+        mask(value);
     }
 }
 

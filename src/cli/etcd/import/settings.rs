@@ -52,7 +52,8 @@ const IN_SECTIONS: [(&str, &str, &str); 8] = [
 ];
 
 /// Stands for the address of each host in a value that all hosts share.
-pub(super) const OWN_ADDRESS: &str = "{{ etcd_address | default(ansible_host | default(inventory_hostname), true) }}";
+pub(super) const OWN_ADDRESS: &str =
+    "{{ etcd_address | default(ansible_host | default(inventory_hostname), true) }}";
 
 #[derive(Debug, Default)]
 pub(super) struct Imported {
@@ -85,7 +86,7 @@ pub(super) fn of(setup: &Setup, address: &str) -> Imported {
             "wal-dir" => imported.vars.extend(setup.on_host(text).map(|path| ("etcd_wal", path))),
             "cipher-suites" => imported.vars.push(("etcd_cipher_suites", list(text.split(',')))),
             "listen-client-urls" => {
-                imported.add_listeners("etcd_listen", text, &super::found::client_url(setup), address)
+                imported.add_listeners("etcd_listen", text, &super::found::client_url(setup), address);
             }
             "listen-peer-urls" => imported.add_listeners("etcd_peer_listen", text, &setup.peer(), address),
             _ => match as_extra(name, text, address) {

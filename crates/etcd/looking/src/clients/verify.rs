@@ -170,7 +170,7 @@ fn not_seen_renewing(clients: &Clients, progress: &mut HashMap<(String, String),
             let own = own.or_insert_with(|| Progress::new(name, false, false, None));
             own.observe(keys);
             if let Verdict::Undecided(why) | Verdict::Broken(why) = own.verdict {
-                silent.push(Fault::LostEtcd { host: host.clone(), why });
+                silent.push(Fault::LostEtcd { host: host.clone(), why: why.to_owned() });
             }
         }
     }

@@ -124,7 +124,7 @@ impl ReleaseRequest {
         for pause in [pause, 2 * pause] {
             match self.get() {
                 Err(error) if error.may_pass() && !self.meter.cancel.is_cancelled() => {
-                    std::thread::sleep(pause)
+                    std::thread::sleep(pause);
                 }
                 outcome => return outcome,
             }
