@@ -320,8 +320,31 @@ pub(crate) fn data_refusal(vars: &Vars<'_>) -> Result<String> {
     ))
 }
 
+/// With another `wal-dir` in its configuration, a member would start without its log.
+fn log_refusal(vars: &Vars<'_>) -> Result<Option<String>> {
+    let there = vars.seen()?.process.wal;
+    let wanted = if vars.flag("etcd_moves_log")? { vars.text("etcd_wal")? } else { String::new() };
+    let usual = format!("{}/member/wal", vars.text("etcd_data")?);
+    let [present, next] =
+        [&there, &wanted].map(|log| std::path::Path::new(if log.is_empty() { &usual } else { log }));
+    if present == next || !vars.is_unit()? || vars.flag("etcd_keep")? || !vars.setup()?.has_data {
+        return Ok(None);
+    }
+    Ok(Some(format!(
+        "{}: its log is in {}, but etcd would look in {}. Nothing was changed. Set `etcd_wal: \"{there}\"` in the inventory, with \
+         the roles of this release",
+        vars.host()?,
+        present.display(),
+        next.display()
+    )))
+}
+
 /// With other URLs in its configuration, a running member would be lost to clients and members after its next start.
 pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
+    if let Some(refusal) = log_refusal(vars)? {
+        return Ok(refusal);
+    }
+
     let seen = vars.seen()?;
     let settings = quorate_settings::readable_part(seen.file("etcd.conf").unwrap_or_default().as_bytes());
     let urls = |keys: [&str; 2]| -> Vec<String> {

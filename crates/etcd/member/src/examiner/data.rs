@@ -22,7 +22,22 @@ pub(crate) fn log_directory(ctx: &Ctx, member: &Path, process: &Dict, unit: &str
         return default;
     }
     let configured = process.get("wal").map(str_of).filter(|path| !path.is_empty());
-    configured.or_else(|| directory_in_unit(ctx, unit, "wal-dir")).map_or(default, PathBuf::from)
+    let configured = configured.or_else(|| directory_in_unit(ctx, unit, "wal-dir")).map(PathBuf::from);
+
+    // The settings may have changed since the start.
+    let open = || {
+        let files = find_holders(member, Path::new("/proc"))?
+            .into_iter()
+            .flat_map(|pid| super::Process(pid).open_files());
+        let mut paths = files.map(|(_, target)| PathBuf::from(target));
+        Some(
+            paths
+                .find(|path| path.extension().is_some_and(|end| end == "wal") && path.exists())?
+                .parent()?
+                .to_owned(),
+        )
+    };
+    configured.or_else(open).unwrap_or(default)
 }
 
 /// The beginning of the paths to which former data is moved. This is the path of the data directory, or a path inside

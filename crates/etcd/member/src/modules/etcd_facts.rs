@@ -83,6 +83,11 @@ impl Module for EtcdFacts {
         let asked = args.strings("programs");
         let mut programs = resolve_programs(&asked);
         let is_unit = Runtime::of(&process) == Some(Runtime::Systemd);
+        if is_unit
+            && !found.log.starts_with(data.canonicalize().unwrap_or_else(|_| data.into()).join("member/wal"))
+        {
+            process.insert("wal", found.log.to_string_lossy().as_ref());
+        }
         let own = (is_unit && !asked.is_empty()).then(|| program_of(&StartSettings::of(ctx, &process, unit)));
         if let Some(own) = own.flatten().filter(|own| !asked.contains(own)) {
             programs.insert("unit", own);

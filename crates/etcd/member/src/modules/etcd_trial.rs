@@ -14,7 +14,6 @@ mod image;
 mod launch;
 
 use super::etcd_service::{self, PROCESS};
-use crate::examiner::data::{has_log, log_directory};
 use crate::examiner::settings::UnitVersion;
 pub(crate) use attempt::NAME;
 use attempt::{Attempt, Ending};
@@ -75,25 +74,9 @@ impl Module for EtcdTrial {
 
 fn of_configuration(args: &Args, ctx: &Ctx) -> Trial {
     match Launch::of_configuration(args.text("configuration"), args.text("program"), args.text("user")) {
-        Some(launch) => match abandoned_log(ctx, args.text("configuration")) {
-            Some(why) => refused(why),
-            None => conclude(ctx, |trials| trials.settings(&launch, None)),
-        },
+        Some(launch) => conclude(ctx, |trials| trials.settings(&launch, None)),
         None => Trial::NotNeeded,
     }
-}
-
-/// Why a member would not find its log with this configuration. A trial has no data, and so cannot show that.
-fn abandoned_log(ctx: &Ctx, configuration: &str) -> Option<String> {
-    let settings = quorate_settings::readable_part(configuration.as_bytes());
-    let member = Path::new(settings.get("data-dir")?).join("member");
-    let present = log_directory(ctx, &member, &quorate_value::Dict::new(), "etcd");
-    let next = settings.get("wal-dir").map_or_else(|| member.join("wal"), Into::into);
-
-    let is_abandoned = has_log(&present)? && !has_log(&next)?;
-    is_abandoned.then(|| {
-        format!("its log is in {}, and it would look in {} (etcd_wal)", present.display(), next.display())
-    })
 }
 
 fn of_member(args: &Args, ctx: &Ctx) -> Result<Trial, Failure> {
