@@ -208,6 +208,10 @@ impl Cluster {
         }
         for member in &mut self.members {
             member.setup.launcher.commands = vec![member.setup.command.clone()];
+            if let Reading::Seen(window) = &mut member.metrics {
+                window.before.shrink();
+                window.after.shrink();
+            }
         }
         self.clients.retain(|fault| fault.severity() != quorate_planner::clients::Severity::Advice);
         self

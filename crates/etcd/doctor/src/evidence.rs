@@ -79,7 +79,18 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
 }
 
 fn errors(member: &Member, works: bool) -> Vec<String> {
+    // An orderly stop breaks each connection, and etcd complains of that.
     let all = member.log_since_ready();
+    let last =
+        |signs: [&str; 2]| all.iter().rposition(|line| signs.iter().any(|sign| line.text.contains(sign)));
+    let all = match (
+        last(["signal; shutting down", "signal, shutting down"]),
+        last(["Stopped ", "closed etcd server"]),
+    ) {
+        (Some(begin), Some(end)) if begin < end => [&all[..begin], &all[end..]].concat(),
+        _ => all.to_vec(),
+    };
+
     // The last minutes of a member that has ended may be long ago.
     let end = all.last().filter(|_| member.setup.pid().is_none()).and_then(|line| line.age).unwrap_or(0.0);
     let tells = |line: &&Line| {

@@ -19,6 +19,15 @@ impl Metrics {
         Self(text.lines().filter_map(series).collect())
     }
 
+    /// Drops the series that no rule reads, which are most of them.
+    pub(crate) fn shrink(&mut self) {
+        let is_timing = |name: &str| ["wal_fsync", "backend_commit"].iter().any(|it| name.contains(it));
+        self.0.retain(|name, value| {
+            let is_idle = name.starts_with("grpc_") && *value == 0.0;
+            !is_idle && !name.starts_with("go_") && (!name.contains("_bucket") || is_timing(name))
+        });
+    }
+
     pub(crate) fn get(&self, name: &str) -> Option<f64> {
         self.0.get(name).copied()
     }

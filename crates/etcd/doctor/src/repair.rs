@@ -172,6 +172,13 @@ impl Repair {
             || cluster.host(member).is_some_and(|host| host.lacks_unit);
         Err(match self {
             Self::Start { .. } if lacks_launcher => Objection::NoLauncher,
+            // An only member that rejects its clients has nothing left to interrupt.
+            Self::Start { .. }
+                if cluster.inventory.hosts.len() == 1
+                    && matches!(cluster.health(member), Health::Rejects(_)) =>
+            {
+                return Ok(());
+            }
             _ if self.interrupts(cluster, member) => {
                 return check_absence(&cluster.facts, &cluster.inventory, &member.label)
                     .map_err(Objection::Quorum);

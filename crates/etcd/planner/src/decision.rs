@@ -65,7 +65,13 @@ fn reasons(facts: &Facts, inventory: &Inventory, plan: Option<&Plan>) -> Vec<Str
             format!("{} of {count} voters were healthy", voters().filter(|voter| voter.is_healthy()).count())
         }
     }];
-    all.extend(findings(facts, inventory).iter().take(3).map(|found| found.reason.to_string()));
+
+    // What is wrong does not depend on the hosts that the run was limited to.
+    let mut whole = inventory.clone();
+    for host in &mut whole.hosts {
+        host.outside_run = false;
+    }
+    all.extend(findings(facts, &whole).iter().take(3).map(|found| found.reason.to_string()));
 
     let hosts = plan.and_then(|plan| plan.steps.first()).map(crate::Step::hosts).unwrap_or_default();
     all.extend(
