@@ -14,6 +14,9 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+/// A link in `member` to a log that has arrived on a host before its settings.
+pub(crate) const LOG_LINK: &str = "wal-dir";
+
 /// The directory of the write-ahead log. It is searched in the settings only if the member's data directory has a
 /// database but no log.
 pub(crate) fn log_directory(ctx: &Ctx, member: &Path, process: &Dict, unit: &str) -> PathBuf {
@@ -37,7 +40,8 @@ pub(crate) fn log_directory(ctx: &Ctx, member: &Path, process: &Dict, unit: &str
                 .to_owned(),
         )
     };
-    configured.or_else(open).unwrap_or(default)
+    let noted = || std::fs::read_link(member.join(LOG_LINK)).ok();
+    configured.or_else(open).or_else(noted).unwrap_or(default)
 }
 
 /// The beginning of the paths to which former data is moved. This is the path of the data directory, or a path inside

@@ -4,7 +4,7 @@
 
 use super::Places;
 use super::files::{entries, name, remove};
-use crate::examiner::data::has_log;
+use crate::examiner::data::{LOG_LINK, has_log};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use quorate_data::salvage;
 use std::fs::{self, File};
@@ -73,7 +73,15 @@ pub(super) fn unpack(places: &Places) -> io::Result<()> {
 
 pub(super) fn arrive(places: &Places) -> io::Result<()> {
     let new = places.data.join(UNPACKED);
-    if places.data.join("member").is_dir() { remove(&new) } else { places.put_in_place(&new) }
+    if places.data.join("member").is_dir() {
+        return remove(&new);
+    }
+
+    let link = new.join("member").join(LOG_LINK);
+    if let Some(log) = places.separate_log().filter(|_| !link.is_symlink()) {
+        std::os::unix::fs::symlink(log, link)?;
+    }
+    places.put_in_place(&new)
 }
 
 #[cfg(test)]

@@ -110,7 +110,7 @@ impl Places {
         self.log.clone().unwrap_or_else(|| self.data.join("member/wal"))
     }
 
-    fn separate_log(&self) -> Option<&Path> {
+    pub(super) fn separate_log(&self) -> Option<&Path> {
         self.log.as_deref().filter(|log| *log != self.data.join("member/wal"))
     }
 
