@@ -192,6 +192,9 @@ impl Diagnosis {
         if self.members.iter().all(|it| it.runs_as == "pod") {
             return "No problem was found. Disks and the network are not measured in pods.".to_owned();
         }
+        if !self.evidence.is_empty() {
+            return "The cluster works, but the settings above are not in effect.".to_owned();
+        }
         let is_idle = self.members.iter().all(|it| it.fsync_ms.is_none());
         format!(
             "No problem was found{}.{}",

@@ -61,7 +61,14 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
     lines.extend(
         member.setup.pending().into_iter().chain(member.setup.ignored()).map(|line| printable(&line)),
     );
+    lines.extend(member.state.unused.iter().map(|path| {
+        format!("{path} has settings, but the {} does not read it", member.setup.launcher_name())
+    }));
     if !works {
+        let peer = member.setup.peer();
+        if crate::setup::is_loopback(&peer) && seen.members.len() > 1 {
+            lines.push(format!("its peer URL is {peer}, which no other host can reach"));
+        }
         lines.extend(unrecognized(member));
         lines.extend(unlike_the_others(cluster, member).iter().map(|line| printable(line)));
         lines.extend(member.state.newer.iter().map(|path| format!("{path} is newer than its process")));

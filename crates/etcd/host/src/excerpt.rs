@@ -4,7 +4,8 @@
 const LONGEST: usize = 400;
 /// The most lines that are chosen.
 const MOST: usize = 5;
-const COMPLAINTS: [&str; 20] = [
+const COMPLAINTS: [&str; 21] = [
+    "code=exited",
     "cannot",
     "critical",
     "denied",

@@ -33,6 +33,8 @@ pub struct Surroundings {
     pub edited: Option<f64>,
     /// Those of its files that were written after its process had started.
     pub newer: Vec<String>,
+    /// Files with settings at the usual places that its unit does not read, and that are newer than those which it reads.
+    pub unused: Vec<String>,
     pub listeners: Vec<Listener>,
     pub addresses: Vec<IpAddr>,
     pub has_chrony: bool,
@@ -58,6 +60,7 @@ impl Surroundings {
             expired_clients: Vec::new(),
             edited: None,
             newer: Vec::new(),
+            unused: Vec::new(),
             listeners: Vec::new(),
             addresses: Vec::new(),
             has_chrony: false,

@@ -109,6 +109,11 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
         Surroundings {
             log: log::read(ctx, wanted, began),
             newer: wanted.pid.map(|pid| files::newer(own.clone(), Process(pid))).unwrap_or_default(),
+            unused: if runtime == Some(Runtime::Systemd) {
+                files::unused(&wanted.sources)
+            } else {
+                Vec::new()
+            },
             edited: files::last_change(own).map(|at| began - at),
             expired_clients: certificates::expired_clients(&wanted.certificates),
             access: files::access(wanted.user.as_deref(), &wanted.groups, data, &wanted.reads),

@@ -119,7 +119,7 @@ impl Set {
         let Some(pod) = pod.filter(|pod| !(pod.is_deleted() || answers && pod.is_ready())) else {
             return (None, Vec::new());
         };
-        let age = pod.started().map_or(0, |started| now - started - YOUNG).max(0).unsigned_abs();
+        let age = pod.started().map_or(0, |started| now - started).max(0).unsigned_abs();
         let unready = self.readiness_of(pod).await.filter(|unready| age > unready.delay.as_secs());
 
         // The last container that has ended comes last, since it tells most.

@@ -381,6 +381,9 @@ fn measuring(group: &Group, found: &Found, window: Duration) -> Measuring {
             group.members.iter().filter(|it| it.label != found.label && it.setup.pid().is_some()).map(url);
         all.filter(|url| !is_loopback(url)).map(|url| url.to_string()).collect()
     };
+    // The name of a member that the controller has not found may be unknown to this host, too.
+    let missing =
+        group.missing.iter().filter(|(peer, _)| peer.address().host.parse::<std::net::IpAddr>().is_err());
     let is_unit = setup.launcher.runtime == Runtime::Systemd;
     let is_plain = |program: &&String| program.starts_with('/') && !program.contains(['$', '`']);
     let program = setup
@@ -409,7 +412,7 @@ fn measuring(group: &Group, found: &Found, window: Duration) -> Measuring {
         program: program.cloned(),
         certificates: setup.certificates(),
         peers: others(|it| it.setup.peer()),
-        ports: others(|it| it.setup.client()),
+        ports: [others(|it| it.setup.client()), missing.map(|(peer, _)| peer.to_string()).collect()].concat(),
         seconds: window.as_secs(),
         sent: None,
     }

@@ -157,6 +157,11 @@ impl FoundMember {
                 all.push(at(found.setup.name(), &found.setup.peer()));
             }
         }
+
+        // A member that was added with a wrong port, and has never started, is no second host.
+        let seen: Vec<String> =
+            all.iter().filter(|it| it.seen.is_ok()).map(|it| it.address.clone()).collect();
+        all.retain(|it| it.seen.is_ok() || !it.name.is_empty() || !seen.contains(&it.address));
         all
     }
 }

@@ -139,9 +139,12 @@ pub(super) fn compaction_evidence(member: &Member) -> String {
 fn compaction(cluster: &Cluster) -> Option<Finding> {
     let is_known =
         |it: &Member| it.setup.next("name").is_some() && it.setup.launcher.runtime != Runtime::StaticPod;
-    let (member, status) = cluster
-        .fullest()
-        .filter(|_| cluster.members.iter().all(|it| is_known(it) && compacts(it).is_none()))?;
+    let is_about_to = |it: &Member| {
+        it.setup.next("auto-compaction-retention") != it.setup.current("auto-compaction-retention")
+    };
+    let (member, status) = cluster.fullest().filter(|_| {
+        cluster.members.iter().all(|it| is_known(it) && compacts(it).is_none() && !is_about_to(it))
+    })?;
     let compacted = member.metric("etcd_debugging_mvcc_compact_revision").unwrap_or(0.0).max(0.0) as i64;
     let history = status.revision - compacted;
     let kind = match compacted {

@@ -129,6 +129,21 @@ pub(super) fn with_cause(cluster: &Cluster, known: &Planned) -> Option<Finding> 
                     )
                     .only(Step::Again)
             }
+            Reason::NotServing { member, .. }
+                if cluster
+                    .facts
+                    .cluster
+                    .members
+                    .iter()
+                    .any(|it| it.host.is_none() && it.label() == *member && !it.served) =>
+            {
+                let entry = cluster.facts.cluster.members.iter().find(|it| it.label() == *member);
+                let why = format!(
+                    "it was added with {}, and no member has started with that URL",
+                    entry?.peer_urls.join(", ")
+                );
+                not_serving(member, Cause::NotServing { why })
+            }
             Reason::NotServing { member, why } => not_serving(member, Cause::NotServing { why: why.clone() }),
             Reason::Frozen(host) => not_serving(host, Cause::Hangs),
             Reason::FoundsAlone(host) => founds_alone(cluster, known, cluster.member(host)?)?,
@@ -156,7 +171,10 @@ fn needs_new_member(cluster: &Cluster, known: &Planned) -> Option<Finding> {
             (Cause::Removed(Removal::AddedAgain), None)
         }
         Reason::NotMember(_) if cluster.is_healthy(member?) => foreign,
-        Reason::NotMember(_) if member?.setup.stored.is_some() => {
+        Reason::NotMember(_)
+            if member?.setup.stored.is_some()
+                && cluster.host(member?).is_some_and(|it| it.data.is_some()) =>
+        {
             (Cause::Removed(Removal::WithData), Some("to let it join again"))
         }
         Reason::NotMember(_) if cluster.project.is_missing => {

@@ -47,7 +47,10 @@ pub(super) fn findings(cluster: &Cluster, limits: &Limits) -> Vec<Finding> {
     let (dead, alive): (Vec<Way<'_>>, Vec<Way<'_>>) =
         peers.into_iter().partition(|it| it.probe.ms.is_empty());
     let network = cut(cluster, &dead).or_else(|| loss(cluster, &alive)).or_else(|| distance(cluster, &alive));
-    let network = network.or_else(|| large_packets(cluster, &alive)).or_else(|| closed_client_port(cluster));
+    let network = network
+        .or_else(|| large_packets(cluster, &alive))
+        .or_else(|| closed_client_port(cluster))
+        .or_else(|| unresolved(cluster));
     network.into_iter().chain(cluster.members.iter().filter_map(|it| clock(cluster, it, limits))).collect()
 }
 
@@ -88,6 +91,20 @@ fn culprit<'a, 'w>(
     let inbound =
         |member: &Member| ways.iter().filter(|it| it.to.label == member.label).map(weight).sum::<usize>();
     cluster.members.iter().filter(|it| sum(it) > 0).max_by_key(|it| (sum(it), inbound(it)))
+}
+
+/// A member that does not serve cannot resolve the name of one that was not examined.
+fn unresolved(cluster: &Cluster) -> Option<Finding> {
+    cluster.members.iter().filter(|it| !cluster.is_healthy(it) && it.setup.is_on_host_network()).find_map(
+        |member| {
+            let urls = member.state.ports.iter().filter(|probe| probe.address.is_none());
+            let mut names =
+                urls.filter_map(|probe| Some(probe.url.parse::<Endpoint>().ok()?.address().host.clone()));
+            let name = names.find(|name| cluster.unexamined.iter().any(|failed| failed.host == *name))?;
+            let finding = finding(Kind::Down, Cause::Unresolved { name: name.clone() }).on(member);
+            Some(finding.look(member, "repair DNS or /etc/hosts; to try it", Look::Resolution { name }))
+        },
+    )
 }
 
 fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {

@@ -18,7 +18,7 @@ impl Setup {
         let names: BTreeSet<&String> = running.keys().chain(self.next.settings().keys()).collect();
         let sentence = |name: &String| {
             let [now, next] = [self.current(name), self.next(name)].map(|value| value.unwrap_or("not set"));
-            (now != next).then(|| format!("{name}: {now} in its process, and {next} in its files"))
+            (now != next).then(|| format!("{name}: {now} in its process, and {next} at its next start"))
         };
         names.into_iter().filter_map(sentence).collect()
     }

@@ -94,6 +94,29 @@ pub(super) fn last_change<'a>(paths: impl Iterator<Item = &'a String>) -> Option
     files.map(|file| file.ctime() as f64 + file.ctime_nsec() as f64 / 1e9).reduce(f64::max)
 }
 
+/// Where guides and packages have the settings of etcd.
+const USUAL_FILES: [&str; 7] = [
+    "/etc/default/etcd",
+    "/etc/etcd.env",
+    "/etc/etcd/etcd.conf",
+    "/etc/etcd/etcd.conf.yml",
+    "/etc/etcd/etcd.env",
+    "/etc/etcd/etcd.yaml",
+    "/etc/etcd/etcd.yml",
+];
+
+/// Those of them with the URLs of a member that were changed after all of these `sources`.
+pub(super) fn unused(sources: &[String]) -> Vec<String> {
+    let newest = last_change(sources.iter());
+    let has_urls = |line: &str| {
+        !line.trim_start().starts_with('#')
+            && line.to_lowercase().replace('_', "-").contains("listen-client-urls")
+    };
+    let is_unused =
+        |path: &String| last_change([path].into_iter()) > newest && text(path).lines().any(has_urls);
+    USUAL_FILES.map(str::to_owned).into_iter().filter(is_unused).collect()
+}
+
 /// The files that were written after a process had started.
 pub(super) fn newer<'a>(paths: impl Iterator<Item = &'a String>, process: super::Process) -> Vec<String> {
     let Some(started) = process.started_exactly() else { return Vec::new() };

@@ -52,6 +52,15 @@ fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> R
     for (time, _, text) in critical.lines().filter_map(parse) {
         lines.iter_mut().filter(|it| it.0 == time && it.2 == text).for_each(|it| it.1 = true);
     }
+    // systemd's statuses from 200 on name the step that has failed before the program, which may have left no other line
+    for at in 0..lines.len() {
+        let status = lines[at]
+            .2
+            .split_once("code=exited, status=")
+            .and_then(|(_, rest)| rest.split('/').next()?.parse::<u8>().ok());
+        let is_explained = lines[at.saturating_sub(3)..at].iter().any(|(_, fatal, _)| *fatal);
+        lines[at].1 |= status >= Some(200) && !is_explained;
+    }
     // a line without a time belongs to the one before it
     for at in 1..lines.len() {
         lines[at].0 = lines[at].0.or(lines[at - 1].0);
