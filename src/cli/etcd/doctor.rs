@@ -164,9 +164,16 @@ async fn examine_all(
             return Ok(join_all(groups.into_iter().map(|group| async {
                 let login = context.run.shared.options.login.clone();
                 let options = selecting(args, &group) + &login;
+                let other_hosts = group.idle.clone();
                 let cluster = examine::found(context, group, window).await;
                 Cluster {
-                    project: quorate_doctor::Project { is_missing: true, options, login, ..cluster.project },
+                    project: quorate_doctor::Project {
+                        is_missing: true,
+                        options,
+                        login,
+                        other_hosts,
+                        ..cluster.project
+                    },
                     ..cluster
                 }
             }))

@@ -17,6 +17,10 @@ pub(crate) enum Cause {
     /// The planner's reason, to which the rules have nothing to add.
     Planned(Reason),
     Client(Fault),
+    RequestFails {
+        client: String,
+        why: String,
+    },
     // a start, and what it fails on
     NoStart(Box<Cause>),
     NextStartFails(Box<Cause>),
@@ -354,6 +358,7 @@ impl Cause {
             Self::Expiring { .. } | Self::SeveralCertificates { .. } => "expiring",
             Self::UnreadCa(_) => "unread-ca",
             Self::Unfinished => "not-examined",
+            Self::RequestFails { .. } => "request-fails",
             Self::Killed => "killed",
             Self::DataUnusable => "data-unusable",
             Self::Exits { .. } => "exits",

@@ -87,6 +87,8 @@ pub struct Project {
     pub backup_trouble: Option<(String, bool, Option<Cure>)>,
     /// Those of the options that only say how to log in.
     pub login: String,
+    /// The hosts without a member that the user has named.
+    pub other_hosts: Vec<String>,
 }
 
 /// How the user runs a command as root on a host.

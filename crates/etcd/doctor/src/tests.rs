@@ -600,3 +600,18 @@ fn only_a_reading_that_has_timed_out_is_a_finding() {
     expect(&[], |it| it.differing = Reading::unavailable("it is large"));
     expect(&["not-examined "], |it| it.differing = Reading::unfinished("it is slow"));
 }
+
+#[test]
+fn failed_request_of_a_client_takes_the_place_of_its_symptom() {
+    let mut cluster = healthy();
+    let mut trace =
+        quorate_host::clients::ClientTrace { log: Reading::Absent, notes: Vec::new(), failure: None };
+    trace.add_answers(&[Err("its request fails: timed out".to_owned())]);
+    cluster.traces.push(("Patroni on pg".to_owned(), trace));
+    cluster.clients.push(quorate_planner::clients::Fault::NoPrimary("shop".to_owned()));
+    cluster.project.other_hosts.push("pg".to_owned());
+
+    let found = diagnose(&cluster).findings;
+    assert_eq!(found.iter().map(|it| it.code).collect::<Vec<_>>(), ["request-fails"]);
+    assert_eq!(found[0].command, ["quorate doctor pg --host h1"]);
+}

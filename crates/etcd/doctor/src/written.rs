@@ -100,7 +100,11 @@ fn lines(cluster: &Cluster, step: &Step) -> Vec<String> {
             cluster.member(host).map(|member| member.shell.line(&[looks::command(&member.setup, look)])),
         ),
         Step::Status => vec![format!("quorate status{}", project.options)],
-        Step::Repeat => vec![format!("quorate doctor{}", project.options)],
+        Step::Repeat => {
+            let hosts: String =
+                project.other_hosts.iter().flat_map(|host| [" ".to_owned(), word(host)]).collect();
+            vec![format!("quorate doctor{hosts}{}", project.options)]
+        }
         Step::Pod { host } => {
             let pod = cluster.facts.hosts.get(host).and_then(|report| report.pod.as_ref());
             let kubectl = cluster.facts.statefulset.iter().flat_map(|set| &set.kubectl).map(String::as_str);

@@ -198,6 +198,19 @@ pub struct ClientTrace {
     pub log: crate::Reading<Vec<String>>,
     /// Sentences about its settings, and about the answers to its request.
     pub notes: Vec<String>,
+    /// Why its request fails, if it does so at each of its endpoints.
+    pub failure: Option<String>,
+}
+
+impl ClientTrace {
+    /// Takes a sentence for each endpoint.
+    pub fn add_answers(&mut self, answers: &[Result<String, String>]) {
+        let sentence = |(Ok(text) | Err(text)): &Result<String, String>| crate::excerpt::printable(text);
+        self.notes.extend(answers.iter().map(sentence));
+        if answers.iter().all(Result::is_err) {
+            self.failure = answers.first().map(sentence);
+        }
+    }
 }
 
 /// An address with a port in a file.

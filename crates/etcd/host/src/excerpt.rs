@@ -28,8 +28,9 @@ const COMPLAINTS: [&str; 21] = [
     "warning",
 ];
 /// These follow each end, and add nothing.
-const ROUTINE: [&str; 5] = [
+const ROUTINE: [&str; 6] = [
     "Failed with result",
+    ": Consumed ",
     "Failed to start",
     "status=1/FAILURE",
     "context canceled",
@@ -69,7 +70,10 @@ pub fn last_distinct<'a>(lines: impl DoubleEndedIterator<Item = &'a str>) -> Vec
 /// The last distinct complaints in the log of any program, and its last line, which may say what it waits for.
 pub fn of_log(log: &str) -> Vec<String> {
     let lines = || log.lines().filter(|line| !line.is_empty() && !line.starts_with([' ', '\t']));
-    last_distinct(lines().filter(|line| is_complaint(line)).chain(lines().next_back()))
+    // Patroni tries the drivers of all stores.
+    let is_about_etcd = |line: &str| !line.contains("import patroni.dcs.") || line.contains("dcs.etcd");
+    let last = lines().rfind(|line| !ROUTINE.iter().any(|words| line.contains(words)));
+    last_distinct(lines().filter(|line| is_complaint(line) && is_about_etcd(line)).chain(last))
 }
 
 /// A message without colours, control characters and secrets. A long one loses its middle, since the cause comes last.

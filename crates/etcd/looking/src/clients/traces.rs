@@ -9,7 +9,6 @@ use futures::future::join_all;
 use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberClient};
 use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
-use quorate_host::excerpt::printable;
 use quorate_host::surroundings::ClientFiles;
 use quorate_host::{Question, Reading};
 use quorate_planner::clients::{Fault, UnitState};
@@ -25,6 +24,15 @@ impl Inspected {
 
         let mut traces = join_all(patronis.map(|it| of_patroni(context, it))).await;
         traces.extend(join_all(vips.map(|it| of_vip_manager(context, it))).await.into_iter().flatten());
+
+        // Without a login, only its own request shows whether a Patroni is served.
+        let is_unread = |it: &&Instance| {
+            faults.contains(&Fault::Unread(it.scope().to_owned()))
+                && !faults.iter().any(|fault| fault.is_about(it))
+        };
+        let unread = join_all(all().filter(is_unread).map(|it| of_patroni(context, it))).await;
+        traces.extend(unread.into_iter().filter(|(_, trace)| trace.failure.is_some()));
+
         for fault in faults {
             if let Fault::ApiServer { host, .. } = fault {
                 let client =
@@ -40,7 +48,11 @@ async fn ask(context: &EtcdContext, host: &str, client: TracedClient) -> ClientT
     let question = Question { client: Some(client), ..Question::default() };
     let report = Box::pin(report::ask(context, host, question, script::TIMEOUT)).await;
     let trace = report.and_then(|report| report.client.ok_or(report::NoReport::Lost));
-    trace.unwrap_or_else(|why| ClientTrace { log: Reading::unfinished(why.to_string()), notes: Vec::new() })
+    trace.unwrap_or_else(|why| ClientTrace {
+        log: Reading::unfinished(why.to_string()),
+        notes: Vec::new(),
+        failure: None,
+    })
 }
 
 /// What a client connects with.
@@ -73,25 +85,26 @@ async fn of_vip_manager(context: &EtcdContext, patroni: &Instance) -> Option<(St
     let client = TracedClient { unit: Some(vip.unit.clone()), ..TracedClient::default() };
     let mut trace = ask(context, &patroni.host, client).await;
 
-    let source = if request.urls.is_empty() { "Patroni's REST API" } else { "etcd" };
-    trace.notes.push(format!(
-        "it waits until {source} answers `{awaited}` for `{}`. As the leader, this Patroni writes `{}` to `{}leader`",
-        request.key, patroni.name, patroni.prefix
-    ));
-    if vip.uses_v2 {
+    let key = &request.key;
+    if request.urls.is_empty() {
+        let note = format!("it asks Patroni's REST API for `{key}`, and waits for `{awaited}`");
+        let is_status = key.is_empty() || awaited.parse::<u16>().is_ok() || key.matches('/').count() == 1;
+        trace.failure = (!is_status).then(|| format!("{note}, but that API answers `/leader` with `200`"));
+        trace.notes.push(note);
+    } else if vip.uses_v2 {
         trace.notes.push("its release reads etcd's v2 API, so its request was not repeated".to_owned());
     } else if let Ok(host) = Host::open(context, &patroni.host).await.map(Arc::new) {
-        let answers = join_all(request.urls.iter().map(|url| Box::pin(read_key(&host, request, url)))).await;
-        trace.notes.extend(request.urls.iter().zip(answers).map(|(url, answer)| {
-            printable(&match answer {
-                Ok(Some(value)) if value == awaited.as_bytes() => {
-                    format!("its request to {url} gets that value")
-                }
-                Ok(Some(_)) => format!("its request to {url} gets another value"),
-                Ok(None) => format!("its request to {url} finds no such key"),
-                Err(why) => format!("its request to {url} fails: {why}"),
-            })
-        }));
+        let leader = format!("{}leader", patroni.prefix);
+        let repeat = async |url: &String| match Box::pin(read_key(&host, request, url)).await {
+            Ok(Some(value)) if value == awaited.as_bytes() => {
+                Ok(format!("{url} answers `{awaited}` for {key}, as it expects"))
+            }
+            Ok(Some(_)) => Ok(format!("{url} answers another value than `{awaited}` for {key}")),
+            Ok(None) if *key == leader => Ok(format!("{url} has no key {key}")),
+            Ok(None) => Err(format!("it asks for {key}, and its Patroni writes {leader}")),
+            Err(why) => Err(format!("its request to {url} fails: {why}")),
+        };
+        trace.add_answers(&join_all(request.urls.iter().map(repeat)).await);
     }
 
     trace.notes.push(credentials(request));
@@ -110,6 +123,7 @@ async fn read_key(host: &Arc<Host>, request: &ClientRequest, url: &str) -> Resul
             let keys = host.keys(&files).await.ok_or("the files of its certificates cannot be read")?;
             Some(keys.identity().map_err(|error| error.to_string())?)
         }
+        None if url.starts_with("https:") => return Err("it has no etcd-ca-file".to_owned()),
         None => None,
     };
 

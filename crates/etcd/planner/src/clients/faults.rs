@@ -44,6 +44,8 @@ fn after_fatal(error: &str) -> &'static str {
     if error.contains("system ID mismatch") {
         "Its data directory is of another PostgreSQL cluster than the one that etcd knows under its scope. If the leader has \
          the right data, stop this Patroni, move its directory aside, and start it: it then copies the leader's data"
+    } else if error.contains("suitable configuration of distributed") {
+        "Its Python lacks the package python-etcd: install that, and start it"
     } else {
         "Remove that cause, and start it"
     }
@@ -334,7 +336,7 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     faults.extend(Leaky::among(&clients.releases).filter(|_| limits_users).map(Fault::Leaky));
     faults.extend(not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted)).flatten());
     faults.sort_by_key(|fault| {
-        (fault.severity(), !matches!(fault, Fault::Blocked { .. } | Fault::Waits { .. }))
+        (fault.severity(), !matches!(fault, Fault::Blocked { .. } | Fault::Waits { .. } | Fault::Ends { .. }))
     });
     faults
 }
@@ -389,6 +391,10 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
         release: release.clone(),
         obstacle,
     });
+    // its lease may be renewed all the same
+    if patroni.obstacle == Some(Obstacle::NoLogin) {
+        return blocked;
+    }
     if let Some(error) = patroni.waits.clone() {
         return blocked.or(Some(Fault::Waits {
             host,

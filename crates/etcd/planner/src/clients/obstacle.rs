@@ -47,7 +47,8 @@ pub enum Obstacle {
     ListsBeforeLogin,
 }
 
-const SIGNS: [(&str, Obstacle); 8] = [
+const SIGNS: [(&str, Obstacle); 9] = [
+    ("password not set", Obstacle::NoLogin),
     ("404 page not found", Obstacle::NoGateway),
     ("PermissionError", Obstacle::Unreadable),
     ("FileNotFoundError", Obstacle::Unreadable),

@@ -21,14 +21,16 @@ const USUAL: [&str; 4] = [OURS, "/etc/patroni/*.yml", "/etc/patroni/*.yaml", "/e
 /// What it logs while it waits for etcd.
 const WAITING: [&str; 3] = ["waiting on etcd", "list of machines", "not get cluster from dcs"];
 /// What it logs if etcd does not serve it.
-const COMPLAINTS: [&str; 3] = ["list of machines", "Request to server", "CommonName"];
+const COMPLAINTS: [&str; 4] = ["password not set", "list of machines", "Request to server", "CommonName"];
 
 /// The last error in a log with which Patroni ends, unless it has worked after that.
 fn fatal_error(log: &str) -> Option<&str> {
     let last = log.lines().rfind(|line| {
-        ["CRITICAL: ", "Lock owner", "no action", "bootstrap"].iter().any(|it| line.contains(it))
+        ["CRITICAL: ", "PatroniFatalException: ", "Lock owner", "no action", "bootstrap"]
+            .iter()
+            .any(|it| line.contains(it))
     });
-    Some(last?.split_once("CRITICAL: ")?.1)
+    Some(last?.split_once("CRITICAL: ").or(last?.split_once("PatroniFatalException: "))?.1)
 }
 
 pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Result<Vec<Patroni>, Unread> {

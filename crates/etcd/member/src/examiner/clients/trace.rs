@@ -5,7 +5,7 @@
 use crate::examiner::{files, log};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
-use quorate_host::excerpt::{of_log, printable};
+use quorate_host::excerpt::of_log;
 use quorate_host::surroundings::Hindrance;
 use quorate_host::{Reading, Unread};
 use quorate_http::{HttpError, HttpRequest, TlsOptions};
@@ -19,30 +19,36 @@ const MOST_ENDPOINTS: usize = 7;
 
 pub(in crate::examiner) fn trace(ctx: &Ctx, client: &TracedClient) -> ClientTrace {
     let log = Reading::from(whole_log(ctx, client)).map(|text| of_log(&text));
-    let Some(request) = &client.request else { return ClientTrace { log, notes: Vec::new() } };
+    let Some(request) = &client.request else { return ClientTrace { log, notes: Vec::new(), failure: None } };
 
     // The requests run as root, so the client's own access to its files is checked apart.
     let files = [&request.ca, &request.certificate, &request.private_key];
     let files: Vec<String> = files.into_iter().flatten().cloned().collect();
     let refusals = files::access(request.user.as_deref(), &[], &[], &files).into_iter();
-    let mut notes: Vec<String> = refusals
+    let notes: Vec<String> = refusals
         .map(|refusal| match refusal.problem {
             Hindrance::Missing => format!("{} does not exist", refusal.path),
             _ => format!("its user cannot read {}: {} has {}", refusal.path, refusal.at, refusal.rights),
         })
         .collect();
 
-    std::thread::scope(|scope| {
+    if let Some(failure) = notes.first().cloned() {
+        return ClientTrace { log, notes, failure: Some(failure) };
+    }
+
+    let answers: Vec<Result<String, String>> = std::thread::scope(|scope| {
         let each =
             request.urls.iter().take(MOST_ENDPOINTS).map(|url| scope.spawn(move || repeat(request, url)));
-        notes.extend(each.collect::<Vec<_>>().into_iter().filter_map(|thread| thread.join().ok()));
+        each.collect::<Vec<_>>().into_iter().filter_map(|thread| thread.join().ok()).collect()
     });
-    ClientTrace { log, notes }
+    let mut trace = ClientTrace { log, notes, failure: None };
+    trace.add_answers(&answers);
+    trace
 }
 
 fn whole_log(ctx: &Ctx, client: &TracedClient) -> Result<Option<String>, Unread> {
     let mut text = match &client.unit {
-        Some(unit) => log::printed(ctx, &["journalctl", "-q", "-o", "cat", "-n", "200", "--unit", unit])?,
+        Some(unit) => log::printed(ctx, &["journalctl", "-q", "-o", "cat", "-n", "2000", "--unit", unit])?,
         None => String::new(),
     };
     text.extend(client.log.as_ref().map(|file| log::tail(file.as_ref())));
@@ -50,19 +56,17 @@ fn whole_log(ctx: &Ctx, client: &TracedClient) -> Result<Option<String>, Unread>
     Ok(Some(text).filter(|text| !text.is_empty()))
 }
 
-fn repeat(request: &ClientRequest, url: &str) -> String {
+fn repeat(request: &ClientRequest, url: &str) -> Result<String, String> {
     let mut session = Session { request, url, token: None };
-    printable(&match if request.is_v2 { session.read_v2() } else { session.read_v3() } {
-        Ok((members, keys)) => {
-            let keys: Vec<&str> = keys.iter().map(|key| key.trim_start_matches(&request.key)).collect();
-            let keys = if keys.is_empty() { "none".to_owned() } else { keys.join(", ") };
-            format!(
-                "its request to {url} works. The members advertise {members}, and the keys below {} are: {keys}",
-                request.key
-            )
-        }
-        Err(why) => format!("its request to {url}{why}"),
-    })
+    let answer = if request.is_v2 { session.read_v2() } else { session.read_v3() };
+    let (members, keys) = answer.map_err(|why| format!("its request to {url}{why}"))?;
+
+    let keys: Vec<&str> = keys.iter().map(|key| key.trim_start_matches(&request.key)).collect();
+    let keys = if keys.is_empty() { "none".to_owned() } else { keys.join(", ") };
+    Ok(format!(
+        "its request to {url} works. The members advertise {members}, and the keys below {} are: {keys}",
+        request.key
+    ))
 }
 
 /// The client URLs of the members, and the names of the keys. An error begins with the path that has failed.
