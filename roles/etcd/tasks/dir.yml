@@ -31,7 +31,9 @@
   ansible.builtin.command:
     argv: [install, -d, -m, "0700", -o, "{{ etcd_owner }}", -g, "{{ etcd_group }}", "{{ etcd_wal | dirname }}"]
     creates: "{{ etcd_wal | dirname }}"
-  when: etcd_wal != '' and not etcd_adopted
+  when:
+    - etcd_wal != ''
+    - not etcd_adopted
 
 # Before a member is announced or started: it would end at once, with the reason only in its log.
 - name: Find directories above the data that are closed to etcd's user

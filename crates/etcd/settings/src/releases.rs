@@ -111,7 +111,8 @@ pub fn is_dated(name: &str) -> bool {
 
 /// Whether a release reads a setting; `None` if the table does not have it.
 pub fn is_read(name: &str, minor: u32) -> Option<bool> {
-    known(name).map(|row| (row.2..=row.3).contains(&minor.min(NEWEST)))
+    let first = |row: &Known| if table::EARLY_FLAGS.contains(&name) { 4 } else { row.2 };
+    known(name).map(|row| (first(row)..=row.3).contains(&minor.min(NEWEST)))
 }
 
 /// Finds the settings that a release does not read, and the names that it has for them.

@@ -37,6 +37,9 @@ pub const HOLES: [Hole; 4] = [
 pub(super) const SPELLINGS: &[(&str, &str)] =
     &[("experimental-snapshot-catchup-entries", "experimental-snapshot-catch-up-entries")];
 
+/// Flags of 3.4 that the file has got only later, from etcd's `etcdmain/config.go`.
+pub(super) const EARLY_FLAGS: &[&str] = &["experimental-peer-skip-client-san-verification"];
+
 /// Settings whose later name is not the same without `experimental-`, from the same file.
 pub(super) const RENAMED: &[(&str, &str)] =
     &[("log-output", "log-outputs"), ("experimental-snapshot-catch-up-entries", "snapshot-catchup-entries")];
