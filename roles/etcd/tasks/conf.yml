@@ -59,6 +59,12 @@
       member has restarted. Correct the variable that sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
     quiet: true
 
+- name: Note the configuration that the member runs with
+  etcd_fallback:
+    state: noted
+    unit: "{{ etcd_process.name }}"
+  when: etcd_runner.is_unit and not etcd_adopted and etcd_conf_text | trim != etcd_noted | trim
+
 - name: Write etcd.conf
   ansible.builtin.template:
     src: etcd.conf.j2

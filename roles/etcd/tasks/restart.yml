@@ -13,6 +13,13 @@
       become: false
 
     - block:
+        - name: Compare the process with its next start
+          etcd_fallback:
+            state: prepared
+            unit: "{{ etcd_process.name }}"
+            warn: "{{ etcd_shows_changes | default(false) }}"
+          when: etcd_runner.is_unit
+
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: hold
@@ -31,7 +38,39 @@
             key: "{{ etcd_operator.key }}"
           delegate_to: localhost
           become: false
+
+        # The way back then leads to the new process, so it has nothing to do.
+        - name: Note what the new process runs with
+          etcd_fallback:
+            state: noted
+            unit: "{{ etcd_process.name }}"
+          when: etcd_runner.is_unit
       always:
+        - name: Go back to the former settings, if the member does not serve with the new ones
+          etcd_fallback:
+            state: used
+            unit: "{{ etcd_process.name }}"
+          register: etcd_way_back
+          when: etcd_runner.is_unit and not etcd_has_own_way_back | default(false)
+
+        - name: Wait until {{ etcd_turn }} serves with its former settings
+          etcd_health:
+            members: "{{ {etcd_turn: etcd_members[etcd_turn]} }}"
+            expect: "{{ etcd_do.run.expect }}"
+            timeout: "{{ etcd_launch_timeout }}"
+          register: etcd_as_before
+          ignore_errors: true    # PostgreSQL is resumed in any case
+          when: etcd_way_back.why is defined
+
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: resume
+
+        - name: Report the way back
+          ansible.builtin.assert:
+            that: etcd_way_back.why is not defined
+            fail_msg: >-
+              {{ etcd_turn }} did not serve after its restart ({{ etcd_way_back.why | default('') }}). It was started with its former settings, from
+              {{ etcd_way_back.drop_in | default('') }}, and {{ 'does not serve with those either' if etcd_as_before is failed else 'serves again' }}.
+              Your change is kept: correct it, and restart the member again
+            quiet: true

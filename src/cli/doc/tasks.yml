@@ -400,6 +400,8 @@
   etcd_apiserver: {state: stopped, endpoints: ["127.0.0.1:2379"]}
 - name: Keep the newest entries of the surviving member
   etcd_log: {data: /data/etcd}
+- name: Note what the member runs with, before its files change
+  etcd_fallback: {state: noted}
 - name: Move the data of a stopped member aside
   etcd_volume: {action: empty, data: /data/etcd}
 - name: Have Kubernetes create the pod of this member again, past its hook

@@ -586,7 +586,7 @@ fn evidence_is_shown_although_no_rule_knows_it() {
     for line in [
         "no cause was recognized",
         "its log: a new kind of failure",
-        "max-wals: not set in its process, and 9 at its next start",
+        "max-wals: not set in its process, and 9 in its files",
         "peer-cert-allowed-cn: nodes here, and not set on h2",
         "/etc/etcd/ca.crt is newer than its process",
     ] {

@@ -352,6 +352,8 @@ pub struct LoggedMember {
 pub enum Oddity {
     /// Its next start would use this other data directory.
     StartsElsewhere(String),
+    /// This drop-in starts it with former settings, since it has not served with those in its files.
+    FellBack(String),
     /// Another directory has a longer log of the same member.
     DataBeside {
         /// That directory.

@@ -4,6 +4,7 @@ pub mod etcd_apiserver;
 pub mod etcd_ca;
 pub mod etcd_certificate;
 pub mod etcd_facts;
+pub mod etcd_fallback;
 pub mod etcd_files;
 pub mod etcd_host_facts;
 pub mod etcd_log;
@@ -20,6 +21,7 @@ pub const MODULES: &[&dyn quorate_module::Module] = &[
     &etcd_ca::EtcdCa,
     &etcd_certificate::EtcdCertificate,
     &etcd_facts::EtcdFacts,
+    &etcd_fallback::EtcdFallback,
     &etcd_files::EtcdFiles,
     &etcd_host_facts::EtcdHostFacts,
     &etcd_log::EtcdLog,

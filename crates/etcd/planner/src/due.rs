@@ -122,6 +122,9 @@ impl Due {
             Self::Outdated(host) if keeps_files(host) => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
+            Self::Odd { host, what: Oddity::FellBack(_) } => {
+                vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
+            }
             // not a restart: etcd may not start with that configuration, so `sync` first writes that of the inventory
             Self::Outdated(_) | Self::Ignored { .. } => vec![Cure::Configure(Vec::new())],
             Self::Expiring { .. } | Self::CaExpiring { .. }
@@ -164,6 +167,10 @@ impl fmt::Display for Due {
             Self::Odd { host, what: Oddity::StartsElsewhere(path) } => {
                 write!(f, "at its next start, etcd on {host} would use {path}, and not its present data")
             }
+            Self::Odd { host, what: Oddity::FellBack(path) } => write!(
+                f,
+                "etcd on {host} runs with its former settings from {path}, since it did not serve with the changed ones: correct these first"
+            ),
             Self::Odd { host, what: Oddity::DataBeside { path, .. } } => {
                 write!(f, "etcd on {host} seems to have begun anew: {path} has more data of the same member")
             }
@@ -221,8 +228,9 @@ impl State<'_> {
         let members = || hosts().filter(|(host, _)| host.data == Data::Own);
         for (host, facts) in members() {
             // `sync` writes the inventory's directory into the settings of an outdated member
-            let is_due =
-                |what: &&Oddity| host.wanted.keeps_files || matches!(what, Oddity::DataBeside { .. });
+            let is_due = |what: &&Oddity| {
+                host.wanted.keeps_files || matches!(what, Oddity::DataBeside { .. } | Oddity::FellBack(_))
+            };
             let odd = facts.oddities.iter().filter(is_due);
             all.extend(odd.map(|what| Due::Odd { host: host.name(), what: what.clone() }));
         }

@@ -39,3 +39,15 @@ pub fn is_true(value: &str) -> bool {
 pub fn is_plain(value: &str) -> bool {
     value.chars().all(|c| c.is_alphanumeric() || "/:.,=_-+@[]".contains(c))
 }
+
+/// A sentence for each setting that differs between a process and its next start.
+pub fn differences(running: &Settings, next: &Settings) -> Vec<String> {
+    let names: std::collections::BTreeSet<&String> = running.keys().chain(next.keys()).collect();
+    let sentence = |name: &String| {
+        let [now, then] = [running, next]
+            .map(|all| all.get(name).filter(|it| !it.is_empty()).map_or("not set", String::as_str));
+        (now != then && !name.contains("password"))
+            .then(|| format!("{name}: {now} in its process, and {then} in its files"))
+    };
+    names.into_iter().filter_map(sentence).collect()
+}

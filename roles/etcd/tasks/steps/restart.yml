@@ -5,3 +5,4 @@
 - ansible.builtin.import_tasks: ../restart.yml
   vars:
     etcd_turn: "{{ inventory_hostname }}"
+    etcd_shows_changes: true

@@ -1,7 +1,5 @@
 //! The settings of a member that are written, and not in effect. Each is a sentence.
 
-use std::collections::BTreeSet;
-
 use quorate_host::Runtime;
 use quorate_settings::from_command;
 use quorate_settings::releases::known;
@@ -14,13 +12,7 @@ impl Setup {
         // A script may compute any setting.
         let is_plain = self.launcher.commands.len() == 1 && self.launcher.runtime == Runtime::Systemd;
         let Some(running) = self.running.as_ref().filter(|_| is_plain) else { return Vec::new() };
-
-        let names: BTreeSet<&String> = running.keys().chain(self.next.settings().keys()).collect();
-        let sentence = |name: &String| {
-            let [now, next] = [self.current(name), self.next(name)].map(|value| value.unwrap_or("not set"));
-            (now != next).then(|| format!("{name}: {now} in its process, and {next} at its next start"))
-        };
-        names.into_iter().filter_map(sentence).collect()
+        quorate_settings::differences(running, self.next.settings())
     }
 
     /// What etcd does not read, since it has a configuration file.

@@ -118,7 +118,7 @@ pub(super) fn unused(sources: &[String]) -> Vec<String> {
 }
 
 /// The files that were written after a process had started.
-pub(super) fn newer<'a>(paths: impl Iterator<Item = &'a String>, process: super::Process) -> Vec<String> {
+pub(crate) fn newer<'a>(paths: impl Iterator<Item = &'a String>, process: super::Process) -> Vec<String> {
     let Some(started) = process.started_exactly() else { return Vec::new() };
     let is_newer = |path: &&String| {
         std::fs::metadata(path)

@@ -112,7 +112,7 @@ pub(super) fn is_setting(name: &str) -> bool {
     name.starts_with("ETCD_") && !name.contains("PASSWORD")
 }
 
-pub(super) fn variables(process: Process) -> Vec<(String, String)> {
+pub(crate) fn variables(process: Process) -> Vec<(String, String)> {
     let all = process.words("environ");
     let pairs = all.iter().filter_map(|pair| pair.split_once('=')).filter(|(name, _)| is_setting(name));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()

@@ -25,6 +25,14 @@ pub(crate) fn last_error(ctx: &Ctx, runtime: Option<Runtime>, name: &str) -> Opt
     last_fatal(lines(ctx, runtime, name, &[]).ok()?)
 }
 
+/// The last error of a unit, and one with which it has ended if there is any.
+pub(crate) fn last_complaint(ctx: &Ctx, unit: &str) -> Option<String> {
+    let all = lines(ctx, Some(Runtime::Systemd), unit, &[]).ok()?;
+    let since = all.into_iter().rev().take_while(|(.., text)| !text.starts_with("Stopping "));
+    let complaints = since.filter(|(_, fatal, text)| *fatal || quorate_host::excerpt::is_complaint(text));
+    complaints.min_by_key(|(_, fatal, _)| !fatal).map(|(.., text)| text)
+}
+
 /// The lines that the runtime has, and those of these files, in the order of their times.
 fn lines(ctx: &Ctx, runtime: Option<Runtime>, name: &str, files: &[String]) -> Result<Vec<Line>, Unread> {
     let journal = |options: &[&str]| {

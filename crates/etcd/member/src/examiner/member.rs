@@ -90,6 +90,10 @@ impl Presence {
         let is_by_hand = settings.config_file() != Some(&self.path(CONFIGURATION))
             && Runtime::of(&self.process) != Some(Runtime::StaticPod);
         let mut all = if is_by_hand { oddities::of_clients(settings) } else { Vec::new() };
+        let way_back = crate::modules::etcd_fallback::drop_in(&self.unit);
+        if has_unit && way_back.exists() {
+            all.push(Oddity::FellBack(way_back.display().to_string()));
+        }
         if let Some(end) = open {
             all.extend(
                 (has_unit && self.is_active)

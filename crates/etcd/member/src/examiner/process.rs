@@ -77,7 +77,7 @@ impl Process {
         text(format!("/proc/{}/{name}", self.0))
     }
 
-    pub(super) fn link(self, name: &str) -> String {
+    pub(crate) fn link(self, name: &str) -> String {
         std::fs::read_link(format!("/proc/{}/{name}", self.0)).unwrap_or_default().display().to_string()
     }
 
@@ -101,7 +101,7 @@ impl Process {
     }
 
     /// The service of the system that it belongs to.
-    pub(super) fn unit(self) -> Option<String> {
+    pub(crate) fn unit(self) -> Option<String> {
         let group = self.cgroup();
         let unit = group.rsplit('/').next()?.strip_suffix(".service")?;
         (!group.contains("/user.slice/")).then(|| unit.to_owned())

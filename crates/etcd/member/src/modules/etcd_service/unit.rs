@@ -48,6 +48,9 @@ impl Runner for Unit<'_> {
         let enabled = if for_good { Some(false) } else { change.enabled };
         let killed = change.kill && !self.ctx.check && self.kill();
         let stopped = run_unit(self.ctx, self.name, Some("stopped"), enabled, change.no_block)?;
+        if for_good {
+            crate::modules::etcd_fallback::end(self.ctx, self.name)?;
+        }
         Ok(if killed { Outcome::changed().with("name", self.name).with("state", "stopped") } else { stopped })
     }
 
