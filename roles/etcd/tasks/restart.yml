@@ -51,7 +51,7 @@
             state: used
             unit: "{{ etcd_process.name }}"
           register: etcd_way_back
-          when: etcd_runner.is_unit and not etcd_has_own_way_back | default(false)
+          when: etcd_runner.is_unit and not etcd_skips_way_back | default(false)
 
         - name: Wait until {{ etcd_turn }} serves with its former settings
           etcd_health:
@@ -60,6 +60,12 @@
             timeout: "{{ etcd_launch_timeout }}"
           register: etcd_as_before
           ignore_errors: true    # PostgreSQL is resumed in any case
+          when: etcd_way_back.why is defined
+
+        - name: Note what that process runs with
+          etcd_fallback:
+            state: noted
+            unit: "{{ etcd_process.name }}"
           when: etcd_way_back.why is defined
 
         - ansible.builtin.include_role:

@@ -48,6 +48,17 @@ impl Module for EtcdSetting {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
+        // An edit would go into that file, which the next restart deletes.
+        let way_back = super::etcd_fallback::drop_in(
+            super::etcd_service::process(args).nonempty("name").unwrap_or("etcd"),
+        );
+        if way_back.exists() {
+            return Err(Failure::new(format!(
+                "etcd runs with its former settings from {}: first correct its own files, and run quorate restart",
+                way_back.display()
+            )));
+        }
+
         let process = etcd_service::process(args);
         let member = Member::find(ctx, &process, args.nonempty("data"))?;
         let editor = Editor { ctx, member: &member };
