@@ -329,7 +329,7 @@ cd ../..; tar -C old -czf data/etcd.tar member";
     let expected = [
         "0000000000000000-0000000000000000.wal 100600",
         "0000000000000002-000000000000000a.snap 100600",
-        "db 100700",
+        "db 100600",
     ];
     assert_eq!(names, expected, "{printed}");
 }

@@ -17,7 +17,7 @@ argument_specs:
         description: The primary initializes the cluster. Later, Patroni decides which instance is the primary.
       pg_version:
         type: int
-        default: "{{ {'12': 15, '13': 17, '24': 16, '9': 17, '10': 17}[ansible_facts.distribution_major_version] | default(15) }}"
+        default: "{{ {'12': 15, '13': 17, '24': 16, '26': 18, '9': 17, '10': 17}[ansible_facts.distribution_major_version] | default(15) }}"
         description: Major version of PostgreSQL.
       pg_address:
         type: str
