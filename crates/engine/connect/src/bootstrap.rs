@@ -396,6 +396,10 @@ fn explain(stderr: &str, escalation: Option<&Become>, password_sent: bool, targe
     let lower = text.to_lowercase();
     let last = text.lines().last().unwrap_or("no message").trim();
     if let Some(become_) = escalation {
+        if let Some(refusal) = super::terminal::refusal(text, target) {
+            return refusal;
+        }
+
         let method = &become_.method;
         let is_forbidden =
             ["not in the sudoers", "not allowed to", "may not run sudo", "afraid i can't do that"]

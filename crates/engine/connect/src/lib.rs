@@ -20,6 +20,7 @@ mod pipe;
 mod process;
 mod ssh;
 pub mod ssh_config;
+mod terminal;
 
 pub use bootstrap::quote;
 pub use lead::{FleetLead, FleetState, LeadEntry, WorkerEntry, WorkerOutcome};
@@ -668,8 +669,11 @@ impl Pool {
         target: &Target,
         escalation: Option<&Become>,
     ) -> Result<process::Channel, ConnectError> {
-        let channel = self.channel(target, &bootstrap::ssh_command(target, escalation)).await?;
-        self.in_turn(bootstrap::start_helper(channel, escalation, target)).await
+        let start = |line: String| async move {
+            let channel = self.channel(target, &line).await?;
+            self.in_turn(bootstrap::start_helper(channel, escalation, target)).await
+        };
+        terminal::if_required(bootstrap::ssh_command(target, escalation), start).await
     }
 
     async fn start(&self, target: &Target, escalation: Option<&Become>) -> Result<Arc<Link>, ConnectError> {
@@ -694,14 +698,19 @@ impl Pool {
                     .await?
             }
             (ConnectionKind::Ssh, _) => {
-                let session = self.session(target).await?;
-                self.make_room(target).await;
-                let command = bootstrap::ssh_command(target, escalation);
-                let link = |channel| bootstrap::start_link(channel, escalation, target);
-                match self.in_turn(async { Some(link(session.channel(&command).await.ok()?).await) }).await {
-                    Some(link) => link?,
-                    None => self.in_turn(link(self.channel(target, &command).await?)).await?,
-                }
+                let start = |command: String| async move {
+                    let session = self.session(target).await?;
+                    self.make_room(target).await;
+                    let link = |channel| bootstrap::start_link(channel, escalation, target);
+                    match self
+                        .in_turn(async { Some(link(session.channel(&command).await.ok()?).await) })
+                        .await
+                    {
+                        Some(link) => link,
+                        None => self.in_turn(link(self.channel(target, &command).await?)).await,
+                    }
+                };
+                terminal::if_required(bootstrap::ssh_command(target, escalation), start).await?
             }
         };
         tracing::debug!(host = target.host, user, "the helper answers");
@@ -735,11 +744,16 @@ impl Pool {
             }
             None => command.to_owned(),
         };
-        let channel = self.open(target, line).await?;
-        match escalation {
-            Some(become_) => bootstrap::run_escalated(channel, &input, become_, target).await,
-            None => channel.collect(&input).await,
-        }
+
+        let input = &input;
+        let run = |line| async move {
+            let channel = self.open(target, line).await?;
+            match escalation {
+                Some(become_) => bootstrap::run_escalated(channel, input, become_, target).await,
+                None => channel.collect(input).await,
+            }
+        };
+        terminal::if_required(line, run).await
     }
 
     /// Starts a command line on a host.

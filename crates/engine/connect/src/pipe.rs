@@ -24,8 +24,11 @@ impl Pool {
             ConnectionKind::Ssh => bootstrap::ssh_command_for(&start, escalation),
             _ => bootstrap::command_for(&start, escalation),
         };
-        let channel = self.open(target, line).await?;
-        let (mut channel, ..) = bootstrap::until_started(channel, escalation, target).await?;
+        let open = |line| async move {
+            bootstrap::until_started(self.open(target, line).await?, escalation, target).await
+        };
+        let (mut channel, ..) = super::terminal::if_required(line, open).await?;
+
         let sent = async {
             channel.stdin.write_all(format!("{}\n{script}", script.len()).as_bytes()).await?;
             channel.stdin.flush().await
