@@ -45,6 +45,12 @@ def masked(line: str) -> str:
     return line.strip()
 
 
+def compared(lines: list[str]) -> list[str]:
+    """The masked lines, without the errors in the evidence of `doctor`: they depend on the moment at which etcd has ended."""
+    evidence = next((at for at, line in enumerate(lines) if line.startswith("Seen of ")), len(lines))
+    return [masked(line) for at, line in enumerate(lines) if at < evidence or "- its log: " not in line]
+
+
 class Page:
     """A page, whose commands are run from top to bottom."""
 
@@ -80,7 +86,7 @@ class Page:
         text = re.sub(r" \(in the lab `.*?`\)", "", text)
         text = text.split("\n\n")[0].rstrip() + "\n…" if shown[-1:] == ["…"] else text
         now = [line.rstrip() for line in text.splitlines() if not WAIT.search(line)]
-        if difference := list(difflib.unified_diff([*map(masked, shown)], [*map(masked, now)], "page", command, lineterm="")):
+        if difference := list(difflib.unified_diff(compared(shown), compared(now), "page", command, lineterm="")):
             self.differences += difference
         self.lines[at:end] = [f"$ {command}", *now]
         self.at = at + 1 + len(now)
