@@ -9,6 +9,7 @@ from access import ACCESS, at_each_boot
 from choices import KINDS
 from clients import CLIENTS, login
 from forms import as_flags, plain_settings, unit
+from habits import HABITS
 from hosts import APP, NEIGHBOUR, PASSWORD, Site
 from lab import must, wait_for
 from operations import OPERATIONS
@@ -52,6 +53,7 @@ def add_neighbour(site: Site) -> None:
 def build(site: Site) -> None:
     world = site.world
     boot(site)
+    HABITS[world.habit].set_up(site)
     ACCESS[world.access][1](site)
     site.credentials = " ".join(f"--{name}={path}" for name, path in login(site, APP, "cacert cert key").items())
     site.credentials += "--insecure-skip-tls-verify --insecure-transport=false" * (world.login == "auto")
@@ -61,6 +63,7 @@ def build(site: Site) -> None:
         must(site.ask(f"user add root:{PASSWORD}"))
         must(site.ask("auth enable"))
         site.credentials += f" --user=root:{PASSWORD}"
+    site.put_what_clients_have()
     if world.age != "new":
         ages.grow_old(site)
     if world.beside == "cluster":

@@ -11,6 +11,7 @@ from ages import can_have_its_age
 from attempts import ATTEMPTS
 from clients import CLIENTS
 from faults import FAULTS, Fault
+from habits import HABITS
 from kills import is_seconds
 from mistakes import MISTAKES, Mistake
 from operations import OPERATIONS, Operation, is_ours
@@ -43,6 +44,7 @@ OF_WORLD: Choices = {
     "project": {"none": 4, "file": 4, "folder": 1, "clone": 1},
     "clients": {name: weight for name, (weight, _) in CLIENTS.items()},
     "pace": {"usual": 9} | dict.fromkeys(PACES, 1),
+    "habit": dict.fromkeys(HABITS, 2) | {"none": 8},
 }
 OF_EVENT: Choices = {
     "event": {name: kind.weight for name, kind in KINDS.items()},
@@ -77,6 +79,7 @@ def can_be_built(world: World) -> bool:
     return (
         ORIGINS[world.origin].needs(world)
         and can_have_its_age(world)
+        and HABITS[world.habit].needs(world)
         and (world.pace == "usual" or world.has_units)
         and not (
             world.beside == "learner"

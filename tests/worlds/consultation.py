@@ -52,7 +52,8 @@ class Answers:
 def consult(site: Site, operator: Operator, truth: Truth) -> Answers:
     for look in range(1, LOOKS + 1):
         before = witness.at_rest(site, truth.serves)
-        answers = Answers(operator.status(), operator.doctor(), operator.check() if site.world.has_project else None)
+        with operator.audit.watching("quorate status; quorate doctor"):
+            answers = Answers(operator.status(), operator.doctor(), operator.check() if site.world.has_project else None)
         if changed := witness.differences(before, witness.at_rest(site, truth.serves)):
             raise Ending("untrue", f"a command that only shows has changed {changed}")
         objections = (

@@ -1,5 +1,7 @@
 """What the owner of a world knows: its hosts, where their members keep what, and how etcdctl reaches them."""
 
+import json
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -103,11 +105,43 @@ class Site:
         must(self.lab.do("kill", machine))
         self.lab.off.add(machine)
 
+    def cut_the_power(self) -> None:
+        """All hosts boot again, also those that a fault has switched off."""
+        for machine in set(self.lab.machines) - self.lab.off:
+            self.switch_off(machine)
+        self.lab.up()
+
     def etcdctl(self, *hosts: str) -> str:
         return f"{APP}/etcdctl --endpoints={','.join(map(self.url, hosts))} {self.credentials}"
 
     def ask(self, words: str, host: str = "") -> Result:
         return self.lab.on(self.client, f"{self.etcdctl(host or self.hosts[0])} {words}")
+
+    def rest_of_store(self) -> dict[str, str] | None:
+        """All but its keys. None if a question is not answered."""
+        script = f"""ask() {{ {self.etcdctl(self.hosts[0])} --command-timeout=2s "$@"; }}
+            for kind in member alarm; do ask $kind list; echo ==; done
+            for kind in user role; do names=$(ask $kind list); for name in $names; do ask $kind get $name; done; echo ==; done
+            ask endpoint hashkv -w json"""
+        if (result := self.lab.on(self.client, script)).returncode != 0:
+            return None
+
+        *lists, hashed = result.stdout.split("==\n")
+        names = ["its members", "its alarms", "its users", "its roles"]
+        things = {name: str(sorted(text.splitlines())) for name, text in zip(names, lists, strict=True)}
+        return things | {"its oldest revision": str(max(json.loads(hashed)[0]["HashKV"].get("compact_revision", 0), 0))}
+
+    def history(self, first: int, last: int) -> set[str]:
+        """The keys that these revisions have written."""
+        watch = f"exec timeout 5 {self.etcdctl(self.hosts[0])} watch '' --prefix --rev {first} -w fields"
+        script = f"""sed -n '/^"Key"/p; /^"ModRevision" : {last}$/q' < <({watch} 2>&1); kill $!"""
+        return set(re.findall('"Key" : "(.*)"', self.lab.on(self.client, script).stdout))
+
+    def put_what_clients_have(self) -> None:
+        """A key with a lease, and one with a past."""
+        etcdctl = self.etcdctl(self.hosts[0])
+        script = f"set -- $({etcdctl} lease grant 86400); {etcdctl} put --lease=$2 /other/leased x"
+        self.run([self.client], f"{script}; for value in 1 2; do {etcdctl} put /other/changed $value; done")
 
     def member_id(self, host: str) -> str:
         return next(line for line in must(self.ask("member list")).splitlines() if self.peer_url(host) in line).split(

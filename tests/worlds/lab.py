@@ -1,10 +1,13 @@
 """The machines of a world: runs commands on its lab hosts and on its controller."""
 
 import os
+import re
 import shlex
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import cached_property
 from pathlib import Path
 
 from world import Ending
@@ -98,9 +101,40 @@ class Lab:
         """Runs a command in the project's folder on the controller, as if it was pasted."""
         return self.do("exec", "--", "sh", str(HERE / "controller.sh"), str(self.work), str(QUORATE.parent), command)
 
+    @cached_property
+    def group(self) -> Path:
+        """The cgroup of all its processes."""
+        return Path(execute("findmnt", "-fnt", "cgroup2", "-o", "TARGET").stdout.strip(), "quorate-lab", self.name)
+
+    def folders_of_group(self, host: str, part: str) -> list[Path]:
+        tops = [top for top in self.group.glob("*-*") if top.name.partition("-")[2] == re.sub(r"[^\w.-]", "_", host)]
+        return [Path(folder) for top in tops for folder, _, _ in os.walk(top / "machine" / part)]
+
+    def processes(self, host: str, part: str = "payload") -> Iterator[tuple[str, str, str]]:
+        """Each with its unit, its name and its ID on this machine."""
+        for folder in self.folders_of_group(host, part):
+            with suppress(OSError):
+                for pid in (folder / "cgroup.procs").read_text().split():
+                    with suppress(OSError):
+                        yield folder.name, Path(f"/proc/{pid}/comm").read_text().strip(), pid
+
+    def file_systems(self, host: str) -> Iterator[tuple[str, str]]:
+        """For all that can differ from the image: a folder that stands for the host's root, and where to begin in it."""
+        supervisors = [pid for _, _, pid in self.processes(host, "supervisor")]
+        inits = [pid for _, name, pid in self.processes(host, "payload/init.scope") if name == "systemd"]
+        if not supervisors or not inits:
+            if host not in self.off and self.on(host, "true").returncode == 0:
+                raise Ending("not built", f"the files of {host} cannot be read from outside")
+            return
+
+        yield f"/proc/{supervisors[0]}/cwd/disk/upper", ""
+        with suppress(OSError):
+            for _, top, kind, *_ in map(str.split, Path(f"/proc/{inits[0]}/mounts").read_text().splitlines()):
+                if kind == "tmpfs" and top != "/dev" and not top.startswith(("/proc", "/sys")):
+                    yield f"/proc/{inits[0]}/root", top
+
     def processor_seconds(self) -> tuple[float, float]:
         """What the hosts and the controller have used so far."""
-        group = Path(execute("findmnt", "-fnt", "cgroup2", "-o", "TARGET").stdout.strip(), "quorate-lab", self.name)
-        files = (group / "cpu.stat", group / "exec/cpu.stat")
+        files = (self.group / "cpu.stat", self.group / "exec/cpu.stat")
         whole, controller = (int(file.read_text().split()[1]) / 1e6 if file.exists() else 0 for file in files)
         return whole - controller, controller

@@ -127,6 +127,14 @@ def variables(site: Site) -> None:
     by_hand(site, lambda settings: service | {"/etc/etcd/etcd.conf": as_variables(settings)})
 
 
+@origin(3, Layout("/var/lib/etcd/default.etcd"))
+def pgdg(site: Site) -> None:
+    """A shell computes a variable, and then becomes etcd."""
+    start = 'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"'
+    service = unit("etcd", "Type=notify", "WorkingDirectory=/var/lib/etcd/", "EnvironmentFile=-/etc/etcd/etcd.conf", start)
+    by_hand(site, lambda settings: service | {"/etc/etcd/etcd.conf": as_variables(settings)})
+
+
 @origin(7, Layout("/data/etcd", peer_certificate="peer"))
 def yaml(site: Site) -> None:
     """The shape of Pigsty, but with another certificate for peers."""

@@ -17,6 +17,7 @@ from typing import Any
 import reports
 import witness
 from access import SUDO_PASSWORD
+from audit import Audit
 from hosts import PASSWORD, Site
 from kills import KILLED, killing
 from lab import HERE, Result, must
@@ -50,6 +51,7 @@ def has_crashed(result: Result) -> bool:
 class Operator:
     def __init__(self, site: Site) -> None:
         self.site = site
+        self.audit = Audit(site)
         self.event = Event()
         self.kill = "never"  # the kill that is still to come
         self.lacks_keys = False
@@ -70,7 +72,9 @@ class Operator:
     def type(self, command: str, wrapped: str = "", is_killed: bool = False) -> Result:
         self.typed.append(command)
         began = time.monotonic()
-        result = self.site.lab.shell(wrapped or command)
+        # a saved plan has the rights of the command that was planned
+        with self.audit.watching(self.obeyed[-1] if " --plan " in command and self.obeyed else command):
+            result = self.site.lab.shell(wrapped or command)
         self.printed = result.stderr if command.endswith("--json") else result.stdout + result.stderr
         self.site.transcript.append(
             f"$ {command}\n{self.printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]"

@@ -156,19 +156,13 @@ def install_compose(lab: Lab, host: str) -> None:
 
 
 def install_engine(lab: Lab, host: str, engine: str = ENGINE) -> None:
-    package = {"podman": "podman", "docker": "docker.io"}[engine]
-    folder = CACHE / f"{package}-{Path(lab.image).name}"
-    alone("sh", ASSETS / "container-packages", lab.image, folder, package)
     if engine == "docker":
-        lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
-        settings = (ROOT / "tests/lab/docker.sh").read_text()
-        must(
-            lab.on(
-                host,
-                f"{settings}\ndpkg -i --force-unsafe-io /tmp/debs/*.deb; systemctl daemon-reload; systemctl restart containerd docker",
-            )
-        )
+        must(lab.on(host, (ROOT / "tests/lab/docker.sh").read_text()))
+        install_package(lab, host, "docker.io")
+        must(lab.on(host, "systemctl daemon-reload; systemctl restart containerd docker"))
         return
+    folder = CACHE / f"podman-{Path(lab.image).name}"
+    alone("sh", ASSETS / "container-packages", lab.image, folder, "podman")
     lab.copy(host, "/", *unpacked(f"{folder.name}-files", list(folder.glob("*.deb"))).iterdir())
     # a lab host has an overlay as its root, and may make neither keyrings nor cgroups
     lab.write(
@@ -194,6 +188,13 @@ def make_image(
         dpkg -P etcd-server etcd-client; rm -rf image /usr/bin/etcd*""",
         )
     )
+
+
+def install_package(lab: Lab, host: str, package: str) -> None:
+    folder = CACHE / f"{package}-{Path(lab.image).name}"
+    alone("sh", ASSETS / "container-packages", lab.image, folder, package)
+    lab.copy(host, "/tmp/debs", *folder.glob("*.deb"))
+    must(lab.on(host, "dpkg -i --force-unsafe-io /tmp/debs/*.deb; rm -r /tmp/debs"))
 
 
 def install_nft(lab: Lab, host: str) -> None:

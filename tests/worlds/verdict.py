@@ -8,16 +8,20 @@ Quorate says about itself.
 
 import re
 import time
+from collections.abc import Callable
 from dataclasses import replace
 
+import aftermath
 import control_plane
 import postgres
+import state
 import witness
 import writer
 from attempts import attempt
 from clients import has_only_completed_its_list
 from consultation import LOOKS, Answers, Truth, consult
 from faults import FAULTS, Act
+from habits import HABITS
 from hosts import Site
 from lab import soon
 from mistakes import MISTAKES, Undo
@@ -52,6 +56,7 @@ class Trial:
         self.databases = postgres.state(site)
         # from before the fault
         self.cluster = ""
+        self.store: dict[str, str] = {}
         self.permissions: witness.Picture = {}
 
     def begin(self) -> None:
@@ -60,9 +65,11 @@ class Trial:
             # the event before was long ago
             site.run(site.hosts, "journalctl -q --rotate --vacuum-size=1")
         self.operator.return_keys()
+        HABITS[site.world.habit].before_each_event(site)
         site.put_values()
         if self.fault:
             self.cluster, self.permissions = witness.cluster(site), witness.permissions(site)
+            self.store = state.of_store(site)
             time.sleep(0.5)  # etcd writes its store every 100 ms
             others = site.hosts[: -len(self.hit)]
             if self.event.rest:
@@ -77,6 +84,9 @@ class Trial:
     def judge(self) -> None:
         site, has_writer = self.site, self.site.world.has_writer
         self.operator.begin(self.event)
+        self.operator.audit.is_troubled = bool(self.fault)
+        self.operator.audit.wanted = [self.operation.changes] if self.operation else []
+        snapshots = aftermath.snapshots(site)
         contents, permissions = witness.of_others(site), witness.permissions(site)
         serves = has_writer and self.start_writer()
         try:
@@ -99,10 +109,20 @@ class Trial:
         if not self.is_hopeless:
             self.check_writes()
             self.check_login()
+            self.check_store()
+            for snapshot in aftermath.snapshots(site) - snapshots:
+                aftermath.keys_in(site, snapshot)
             if site.world.origin == "kubeadm":
                 control_plane.judge(site)
         if self.operator.kill != "never":
             self.skipped.append(f"no command ran long enough for killed={self.event.killed}")
+
+    def conclude(self) -> None:
+        """After the last event of a world."""
+        if not self.is_hopeless:
+            aftermath.use_the_settings_for_etcdctl(self.site)
+            aftermath.survive_a_power_cut(self.site)
+            self.check_writes()
 
     def start_writer(self) -> bool:
         """Returns whether the cluster serves it: it has no fault, or one that has only stopped a minority."""
@@ -293,6 +313,14 @@ class Trial:
             if not is_kept and not any(re.search(one.takes_over, thing[1]) for one in self.operations()):
                 raise Ending("harm", f"the owner, group and mode of {thing[1]} on {thing[0]} were {old}, and are {new}")
 
+    def check_store(self) -> None:
+        """After a repair, the keys from before the fault have their revisions and leases, and the roles their permissions."""
+        after = state.of_store(self.site) if self.store and self.site.confirmed else {}
+        kept = [name for name in self.store if name.startswith(("key /app/", "key /other/", "its roles"))]
+        if after and (changed := [name for name in kept if after.get(name) != self.store[name]]):
+            name = changed[0]
+            raise Ending("harm", f"{name} was {self.store[name]} before the fault, and is {after.get(name)}")
+
     def check_login(self) -> None:
         if self.site.world.has_password and self.site.ask("--user=root:wrong get /try").returncode == 0:
             raise Ending("harm", "etcd no longer checks passwords")
@@ -306,3 +334,26 @@ class Trial:
                     "harm",
                     f"{host} lacks {len(lost)} of {len(self.site.confirmed)} acknowledged writes, such as {lost[0]}",
                 )
+
+
+def judge_events(site: Site, operator: Operator, on_begin: Callable[[Event], None], on_fault: Callable[[Event], None]) -> None:
+    """Ends with an `Ending`, unless all is right. A change without a right counts more than any other."""
+    skipped = []
+    try:
+        for event in site.world.events:
+            on_begin(event)
+            trial = Trial(site, operator, event)
+            trial.begin()
+            on_fault(event)
+            trial.judge()
+            skipped += trial.skipped
+        trial.conclude()
+    except Ending as ending:
+        if not operator.audit.harms:
+            raise
+        operator.audit.harms.append(f"afterwards, {ending.kind}: {ending.why}")
+
+    if operator.audit.harms:
+        raise Ending("harm", "\n".join(dict.fromkeys(operator.audit.harms)))
+    if skipped:
+        raise Ending("skipped", "; ".join(skipped))

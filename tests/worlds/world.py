@@ -41,6 +41,7 @@ class World:
     project: str = "none"
     clients: str = "none"
     pace: str = "usual"
+    habit: str = "none"
     events: tuple[Event, ...] = (Event(),)
 
     def __str__(self) -> str:

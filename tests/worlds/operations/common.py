@@ -1,13 +1,12 @@
 """The table of operations, and what several of them need."""
 
-import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
-from pathlib import Path
 from typing import Any, TypeVar
 
+from aftermath import snapshots
 from authority import hand_over, sign_requests
 from hosts import APP, Site
 from inventory import edit_inventory, line_of
@@ -39,7 +38,7 @@ class Operation:
     has_steps: bool = False  # it prints the steps of a plan
     spares: int = 0  # the hosts that it needs for new members
     grows: int = 0  # the voters that it adds
-    changes: str = "^$"  # a pattern for the files of others that it is meant to change
+    changes: str = "^$"  # a pattern for what it is meant to change beside the areas of its commands, and for files of others
     takes_over: str = "^$"  # a pattern for those that it may give another owner or mode
     becomes: dict[str, str] = field(default_factory=dict)  # the parts of the world that it changes
     moves_primary: bool = False
@@ -154,9 +153,7 @@ def make_way(site: Site, operator: Operator) -> None:
 
 
 def newest_snapshot(site: Site) -> str:
-    # unlike `rglob`, this skips a folder that vanishes, such as that of a proxy which is ending
-    everything = (Path(folder, name) for folder, _, names in os.walk(site.lab.work) for name in names)
-    files = [file for file in everything if file.name.endswith(("Z.db", "Z.db.gz"))]
+    files = snapshots(site)
     expect(files, "there is no snapshot")
     return str(max(files, key=lambda file: file.stat().st_mtime))
 

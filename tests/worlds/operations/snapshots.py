@@ -5,7 +5,9 @@ import hashlib
 import json
 import re
 import time
+from pathlib import Path
 
+from aftermath import keys_in
 from clients import certificates
 from hosts import APP, Site
 from inventory import edited, line_of, set_variables
@@ -34,6 +36,8 @@ def backup(site: Site, operator: Operator) -> None:
     operator.request("backup" if site.world.has_pods else "backup --test")
     found = site.lab.shell(f"zgrep -l {site.recent_value(1)} {newest_snapshot(site)}")
     expect(found.stdout, "no snapshot has the last write")
+    count = keys_in(site, Path(newest_snapshot(site)))
+    expect(count is None or count >= len(site.confirmed), f"etcd serves only {count} keys from the snapshot")
 
 
 @operation(5, has_steps=True, interrupts=True)

@@ -1,0 +1,99 @@
+"""What each command may change. Any other difference between the whole states before and after it is harm.
+
+An area is a pattern for the names that `state.py` gives to things. A command that only looks has none but Quorate's own records.
+Within an area, `verdict.py` still demands a copy of each changed file of others, and the same owners and modes.
+"""
+
+import re
+
+from hosts import APP, Site
+
+BELOW = "(/.*)?"
+UNITS = "/etc/systemd/system"
+OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|coredns)"
+
+# What changes while nobody runs a command, or at each login.
+LIFE = [
+    "its revision|key /(app/at|pg|service|registry)/.*|key compact_rev_key",
+    f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*",
+    r"{data}(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
+    "/var/log/(wtmp|btmp|lastlog|etcd.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
+    "/var/lib/(sudo|systemd)/.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
+    r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
+    rf"process (sshd\S* of .*|.* of (writer-\d+|busy|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
+]
+# The helper, the results that it keeps, and the notes on running processes.
+RECORDS = [r"(/root|/home/\w+)/\.cache(/quorate.*)?", r"/(var/tmp|tmp|dev/shm)/quorate-\w+(/.*)?", "/run/quorate-[^/]*"]
+
+AREAS = {
+    "lock": "key quorate/lock.*",
+    "process": r"unit (etcd|{unit})\.service|process .* of (etcd|{unit})\.service .*|/run/etcd(/started)?"
+    r"|process (etcd|conmon|containerd-shim|pause) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
+    "way-back": UNITS + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?",
+    "settings": r"({files})(\.before-[\w.-]+|\.[\d.@:-]+~)?|/etc/etcd(/[^/]*)?|/etc/profile\.d/etcdctl\.sh"
+    rf"|{UNITS}/([\w.-]+\.wants/)?(etcd2?|{{unit}})\.service(\.d{BELOW}|\.before-\w+|\.[\d.@:-]+~)?"
+    r"|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
+    "certificates": rf"{{tls}}{BELOW}|/etc/etcd(/[^/]*\.(crt|key).*)?|.*/etcd_certificates\.prom",
+    "data": r"{parent}|{data}(/member.*|/wal.*|/\.aside.*|/\.restored|\.[\w-]+-\d+T\d+Z?.*)?",
+    "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"
+    r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd|/usr/(share|lib/systemd)/.*etcd.*",
+    "members": "its members",
+    "logins": "its users|its roles",
+    "alarms": "its alarms",
+    "history": "its oldest revision",
+    "keys": "key .*",
+    "identity": "its ID",
+    "clients": rf".*\b{OF_CLIENTS}\b.*|key quorate/.*",
+    "boot": "unit .*|process .*|/(run|tmp|dev/shm)/.*",
+    "timer": r".*quorate-(etcd-)?backup.*|/var/backups/quorate.*|/usr/local/libexec|.*/timers\.target\.wants",
+}
+
+RESTARTING = "lock process way-back"
+JOINING = f"{RESTARTING} settings certificates data programs members logins clients"
+REBUILDING = f"{JOINING} alarms history keys identity"
+# By the names of commands and of their playbooks.
+DECLARED = {
+    "status doctor check plan import du backups stale verify secrets csr graph history vault": "",
+    "backup": "",
+    "restart": RESTARTING,
+    "reboot": "lock boot",
+    "defrag alarm": "lock alarms",
+    "set": f"{RESTARTING} settings members alarms",
+    "renew cert": f"{RESTARTING} certificates logins clients",
+    "auth client clients": "lock logins certificates clients",
+    "undo": "lock keys",
+    "upgrade": f"{RESTARTING} settings programs",
+    "timer member-timers": "lock timer logins",
+    "add remove rm replace learner move migrate": JOINING,
+    "sync recover": f"{JOINING} alarms",
+    "etcd restore destroy": REBUILDING,
+    "pgsql pgsql-etcd3": "lock programs logins clients",
+    # These do what their words say.
+    "ssh run": f"{RESTARTING} settings certificates data clients",
+    "etcdctl": "keys members alarms",
+}
+OF_OPTIONS = {"--compact": "history", "--clear-alarm": "history", "--every": "lock timer"}
+
+
+def declared(command: str) -> set[str]:
+    """The areas of a command line. A playbook of the owner's own has those of etcd.yml."""
+    table = {name: areas for names, areas in DECLARED.items() for name in names.split()}
+    command = re.sub(r"quorate (--yes |play playbooks/(etcd-)?)", "quorate ", command)
+    names = re.findall(r"\bquorate ([\w-]+)", command) + re.findall(r"(?:^|&& )(ssh) ", command)
+    areas = [table.get(name, REBUILDING) for name in names or ["etcd"]]
+    areas += [more for option, more in OF_OPTIONS.items() if option in command and "plan" not in names]
+    return set(" ".join(areas).split())
+
+
+def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
+    """Members that Quorate adds to a cluster of others may have its own directory."""
+    layout = site.layout
+    values = {
+        "data": f"(?:{re.escape(layout.data)}|/data/etcd)",
+        "parent": f"(?:{re.escape(layout.data.rpartition('/')[0])}|/data)",
+        "tls": re.escape(layout.tls),
+        "unit": layout.unit,
+        "files": "|".join(map(re.escape, site.files)),
+    }
+    patterns = [pattern.format(**values) for pattern in [*LIFE, *RECORDS, *(AREAS[area] for area in areas)]]
+    return re.compile("|".join(patterns + more))
