@@ -6,6 +6,8 @@
     mode: "0644"
   loop: "{{ etcd_debs }}"
 
+- ansible.builtin.import_tasks: try_packages.yml
+
 # packages restart their services, but members have to restart one by one, in a certain order
 - name: Prevent packages from starting or stopping services
   ansible.builtin.copy:

@@ -7,6 +7,8 @@
     mode: "0644"
   loop: "{{ etcd_debs }}"
 
+- ansible.builtin.import_tasks: try_packages.yml
+
 # an interrupted upgrade may leave two releases of a package: the older one is removed
 - name: Finish an installation that was interrupted
   ansible.builtin.command:

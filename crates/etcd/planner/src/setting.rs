@@ -1,8 +1,8 @@
 //! The settings that `quorate set` changes in the files of an imported cluster, and the order of its restarts.
 //!
 //! A change of all members is limited to settings in which they may differ for a while, and which keep data and logins as
-//! they are. The only URLs are those at which an only member expects others. Whether etcd accepts a value is left to a trial
-//! start.
+//! they are. The only URLs are those at which an only member expects others. Whether etcd has a setting, and accepts its value,
+//! is left to a trial start.
 
 use std::fmt;
 
@@ -41,6 +41,8 @@ const OF_ONE_MEMBER: [&str; 11] = [
     "cipher",
     "tls-m",
 ];
+/// Flags with which etcd is no member, or reads none of its other flags.
+const NO_SETTINGS: [&str; 4] = ["config-file", "proxy", "version", "help"];
 /// Switches that can only be turned off.
 const HARMFUL: [&str; 2] = ["force-new-cluster", "unsafe-no-fsync"];
 
@@ -109,12 +111,14 @@ impl Setting {
                     let flag = Self::flag(name);
                     !value.is_empty()
                         && KNOWN.iter().all(|row| row.0 != flag || matches!(row.1, Kind::PeerUrl))
-                        && known(&flag).is_some_and(|row| matches!(row.1, FileKind::Text | FileKind::List))
+                        && known(&flag).is_none_or(|row| matches!(row.1, FileKind::Text | FileKind::List))
                 })
             };
-            let begins = part
-                .split_once('=')
-                .is_some_and(|(name, value)| value.is_empty() || known(&Self::flag(name)).is_some());
+            let begins = part.split_once('=').is_some_and(|(name, value)| {
+                value.is_empty()
+                    || known(&Self::flag(name)).is_some()
+                    || name.contains('-') && !value.contains('/') && name != "sign-method"
+            });
             match typed.last_mut().filter(|last| !begins && is_list(last)) {
                 Some(last) => *last = format!("{last},{part}"),
                 None => typed.push(part.to_owned()),
@@ -140,10 +144,8 @@ impl Setting {
             text.split_once('=').ok_or(format!("expected NAME=VALUE, such as {QUOTA}=8G, not `{text}`"))?;
         let (name, value) = (Self::flag(typed), value.trim());
         let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
-        // a misspelt flag can be removed, too
-        if !(known(&name).is_some_and(|row| !matches!(row.1, FileKind::Dict | FileKind::Security))
-            || is_name && value.is_empty())
-        {
+        let is_section = known(&name).is_some_and(|row| matches!(row.1, FileKind::Dict | FileKind::Security));
+        if !is_name || !value.is_empty() && (is_section || NO_SETTINGS.contains(&name.as_str())) {
             return Err(format!("`{}` is not one of the settings of etcd", typed.trim()));
         } else if HARMFUL.contains(&name.as_str()) && is_true(value) {
             return Err(format!("{name} can lose data, so it can only be removed: {name}="));
@@ -270,7 +272,7 @@ mod tests {
             ("etcd_compaction=1d", "expected a time"),
             ("max-wals=1;id", "expected a whole number"),
             ("max-wals=1,max-wals=2", "twice"),
-            ("max-wal=1", "not one of the settings of etcd"),
+            ("max wals=1", "not one of the settings of etcd"),
             ("metrics=$(id)", "expected letters"),
             ("force-new-cluster=1", "only be removed"),
         ] {

@@ -116,6 +116,7 @@ impl<'a> Body<'a> {
         let length = self.take(1, 1)?[0];
         let values = match self.take(1, usize::from(length) + 1)? {
             b"s\0" => vec![self.text()?],
+            b"u\0" => vec![self.number()?.to_string()],
             b"b\0" => vec![if self.number()? == 0 { "no" } else { "yes" }.to_owned()],
             b"as\0" => {
                 let words = self.array(4, Self::text)?;

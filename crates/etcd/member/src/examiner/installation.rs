@@ -244,7 +244,11 @@ fn unit_names(in_use: Vec<String>) -> BTreeSet<String> {
             .filter(|path| file_name(path).contains("etcd")),
     );
     let names = paths.filter_map(|path| Some(file_name(&path).strip_suffix(".service")?.to_owned()));
-    names.filter(|name| !name.ends_with('@')).chain(in_use).filter(|name| !is_general_service(name)).collect()
+    names
+        .filter(|name| !name.ends_with('@') && !name.starts_with(super::settings::twin::PREFIX))
+        .chain(in_use)
+        .filter(|name| !is_general_service(name))
+        .collect()
 }
 
 /// A unit, if it starts etcd, or is masked.

@@ -5,6 +5,7 @@ use quorate_host::excerpt::printable;
 use quorate_host::surroundings::Program;
 use quorate_module::Ctx;
 use quorate_system::process::Output;
+use quorate_system::sandbox::Identity;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -91,6 +92,24 @@ impl Process {
         stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().map(str::to_owned).collect()
     }
 
+    /// When it started, in the kernel's ticks. That tells it from a later process with its ID.
+    pub(crate) fn ticks(self) -> Option<u64> {
+        self.stat().get(19)?.parse().ok()
+    }
+
+    pub(crate) fn identity(self) -> Option<Identity> {
+        let status = self.read("status");
+        let numbers = |name: &str| -> Vec<u32> {
+            let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
+            line.split_whitespace().filter_map(|number| number.parse().ok()).collect()
+        };
+        Some(Identity {
+            uid: *numbers("Uid:").first()?,
+            gid: *numbers("Gid:").first()?,
+            groups: numbers("Groups:"),
+        })
+    }
+
     pub(super) fn cgroup(self) -> String {
         let groups = self.read("cgroup");
         let path = |mark: &str| {
@@ -133,6 +152,6 @@ impl Process {
     /// The same to a hundredth of a second.
     pub(super) fn started_exactly(self) -> Option<f64> {
         let uptime: f64 = text("/proc/uptime").split(' ').next()?.parse().ok()?;
-        Some(now() - uptime + self.stat().get(19)?.parse::<f64>().ok()? / 100.0)
+        Some(now() - uptime + self.ticks()? as f64 / 100.0)
     }
 }

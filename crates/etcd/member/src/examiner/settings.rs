@@ -2,9 +2,13 @@
 //!
 //! In: a unit, a container or a manifest. Out: its command lines and variables, each with the file that has it.
 //!
+//! What a unit gives its process is asked of systemd ([`twin`]). A mere look saves that time if the unit's files with variables
+//! are plain.
+//!
 //! Not here: which of them counts ([`Start`]).
 
-mod written;
+pub(crate) mod twin;
+mod unit;
 
 use super::shared::unit_properties;
 use crate::modules::etcd_service::container::ContainerSpec;
@@ -15,6 +19,8 @@ use quorate_module::Ctx;
 use quorate_settings::{Paths, Settings, Start, flags, is_server, readable_part, variable};
 use quorate_value::{Dict, Value, str_of};
 use std::collections::BTreeMap;
+use twin::Asked;
+use unit::{Line, Shown};
 
 const UNIT_PROPERTIES: [&str; 13] = [
     "ExecStart",
@@ -68,10 +74,10 @@ pub(crate) struct StartSettings {
     /// The files that have its flags and variables, or may get them.
     pub(crate) sources: Vec<String>,
     pub(crate) is_manifest: bool,
-    /// The command of a unit, before its variables are replaced.
-    unit_command: Option<String>,
+    /// What systemd makes of a unit. Only [`Self::exactly`] keeps it.
+    pub(crate) asked: Asked,
     /// The lines of a unit that have no settings of etcd.
-    other_lines: Vec<String>,
+    other_lines: Vec<Line>,
 }
 
 impl StartSettings {
@@ -82,7 +88,7 @@ impl StartSettings {
 
     /// The same. What a script computes is taken from the `running` process.
     pub(crate) fn beside(ctx: &Ctx, process: &Dict, unit: &str, running: Option<i64>) -> Self {
-        Self::load(ctx, process, unit, running, None, &BTreeMap::new())
+        Self { asked: Asked::default(), ..Self::load(ctx, process, unit, running, None, &BTreeMap::new()) }
     }
 
     /// The same for one version of a unit, and as if these files had these texts.
@@ -121,13 +127,37 @@ impl StartSettings {
         } else if !plain::prefix(process).is_empty() {
             settings.commands.push((plain::command_line(&name).to_vec(), "its command line".to_owned()));
         } else if Runtime::of(process) == Some(Runtime::Systemd) {
-            let mut properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
-            if version == Some(UnitVersion::Written) {
-                (properties, settings.other_lines) = written::properties(&properties, unit, read);
-            } else if version.is_some() {
-                properties = properties.replace("NeedDaemonReload=yes", "NeedDaemonReload=no");
+            let properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
+            let shown = Shown(&properties);
+            settings.sources = shown.files(unit, version.unwrap_or(UnitVersion::Written));
+            let lines: Vec<Line> = settings
+                .sources
+                .iter()
+                .filter_map(|path| read(path))
+                .flat_map(|text| unit::lines(&text))
+                .collect();
+
+            let is_changed = shown.value("NeedDaemonReload") == "yes";
+            let is_plain = || {
+                shown
+                    .environment_files()
+                    .iter()
+                    .filter_map(|(path, _)| read(path))
+                    .all(|text| unit::is_plain(&text))
+            };
+            let asks = match version {
+                Some(UnitVersion::Written) => true,
+                Some(UnitVersion::Loaded) => !is_changed,
+                None => is_changed || !is_plain(),
+            };
+            if asks {
+                settings.asked = twin::ask(ctx, unit, &lines, texts);
             }
-            settings.add_unit(&properties, unit, read);
+
+            settings.is_reload_pending = is_changed && version.is_none();
+            settings.other_lines = lines;
+            settings.other_lines.retain(|line| !["ExecStart", "Environment"].contains(&line.key.as_str()));
+            settings.add_unit(shown, unit, read);
         }
         settings.resolve(running, bytes);
         settings
@@ -138,7 +168,9 @@ impl StartSettings {
         self.start = Start::new(&commands, &self.variable_pairs(), self.start.paths.clone());
         if let Some((settings, directory)) = running.and_then(super::installation::launch_of_process) {
             self.start.complete(&settings);
-            self.start.paths.directory = directory;
+            if !self.is_direct() || self.asked.twin.as_ref().is_none_or(|twin| !twin.is_whole) {
+                self.start.paths.directory = directory;
+            }
         }
         if let Some((text, path)) = self.path("config-file").and_then(|path| Some((read(&path)?, path))) {
             self.start.configure(readable_part(&text));
@@ -146,62 +178,73 @@ impl StartSettings {
         }
     }
 
-    /// Adds a unit, from the output of `systemctl show`.
-    fn add_unit(&mut self, properties: &str, unit: &str, read: impl Fn(&str) -> Option<String>) {
-        let values = |name: &'static str| {
-            properties.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
-        };
-        let source = format!("unit {unit}");
-        let [directory, root] =
-            ["WorkingDirectory", "RootDirectory"].map(|name| values(name).next().unwrap_or_default());
-        self.start.paths = Paths::of_unit(directory, root);
-        let mut commands: Vec<(String, String)> = Vec::new();
-        for command in
-            values("ExecStart").filter_map(|line| line.split_once("argv[]=")?.1.split(" ; ").next())
-        {
-            commands.push((command.to_owned(), source.clone()));
-        }
-        self.add_variables(
-            values("Environment").flat_map(assignments).collect::<Vec<_>>().iter().map(String::as_str),
-            &source,
-        );
-        let groups = values("Group").chain(values("SupplementaryGroups")).flat_map(str::split_whitespace);
-        let user =
-            values("User").find(|user| !user.is_empty() && values("DynamicUser").all(|it| it != "yes"));
+    fn add_unit(&mut self, shown: Shown<'_>, unit: &str, read: impl Fn(&str) -> Option<String>) {
+        self.start.paths = Paths::of_unit(shown.value("WorkingDirectory"), shown.value("RootDirectory"));
+        let groups =
+            shown.values("Group").chain(shown.values("SupplementaryGroups")).flat_map(str::split_whitespace);
+        let user = shown.values("User").find(|user| !user.is_empty() && shown.value("DynamicUser") != "yes");
         self.user = user.map(|user| (user.to_owned(), groups.map(str::to_owned).collect()));
-        self.is_reload_pending = values("NeedDaemonReload").any(|value| value == "yes");
-        self.is_disabled = values("UnitFileState").any(|value| value == "disabled");
-        let files = values("FragmentPath").chain(values("DropInPaths")).flat_map(str::split_whitespace);
-        self.sources.extend(files.clone().map(str::to_owned));
-        self.unit_command = commands.last().map(|(command, _)| command.clone());
-        for path in files.filter(|_| self.is_reload_pending).collect::<Vec<_>>() {
-            let text = read(path).unwrap_or_default().replace("\\\n", " ");
-            for line in text.lines().map(str::trim) {
-                commands.extend(
-                    line.strip_prefix("ExecStart=").map(|command| (command.to_owned(), path.to_owned())),
-                );
-                let pairs = line.strip_prefix("Environment=").map(assignments).unwrap_or_default();
-                self.add_variables(pairs.iter().map(String::as_str), path);
-            }
+        self.is_disabled = shown.value("UnitFileState") == "disabled";
+
+        let (source, twin) = (format!("unit {unit}"), self.asked.twin.take());
+        if twin.is_none() || self.is_reload_pending {
+            self.add_loaded(shown, &source, &read);
         }
-        for path in values("EnvironmentFiles").filter_map(|line| line.split(" (ignore_errors").next()) {
-            self.add_variables(read(path).unwrap_or_default().replace("\\\n", " ").lines(), path);
-            self.sources.push(path.to_owned());
+        if let Some(twin) = &twin {
+            self.add_twin(twin, &source, &read);
         }
-        for (command, source) in commands {
-            let words = self.words(&command);
-            // the unit may run a script that starts etcd
-            let script = words
-                .iter()
-                .take(2)
-                .find_map(|path| Some((path.clone(), read(path).filter(|text| text.starts_with("#!"))?)));
-            self.commands.push((words, source));
-            if let Some((path, text)) = script {
-                self.add_assignments(&text, &path, &read, true);
-                let code: Vec<&str> =
-                    text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-                self.commands.push((self.words(&code.join(" ")), path));
-            }
+        self.asked.twin = twin;
+    }
+
+    fn add_loaded(&mut self, shown: Shown<'_>, source: &str, read: &impl Fn(&str) -> Option<String>) {
+        let pairs: Vec<String> = shown.values("Environment").flat_map(assignments).collect();
+        self.add_variables(pairs.iter().map(String::as_str), source);
+        for (path, _) in shown.environment_files() {
+            self.add_variables(read(&path).unwrap_or_default().lines(), &path);
+            self.sources.push(path);
+        }
+
+        for command in
+            shown.values("ExecStart").filter_map(|line| line.split_once("argv[]=")?.1.split(" ; ").next())
+        {
+            self.add_command(self.words(command), source, read);
+        }
+    }
+
+    fn add_twin(&mut self, twin: &twin::Twin, source: &str, read: &impl Fn(&str) -> Option<String>) {
+        if twin.is_whole {
+            self.start.paths.directory = twin.process.link("cwd");
+        }
+        self.sources.retain(|path| !twin.environment_files.contains(path));
+        self.sources.extend(twin.environment_files.iter().cloned());
+
+        let texts: Vec<(&String, String)> =
+            twin.environment_files.iter().filter_map(|path| Some((path, read(path)?))).collect();
+        for (name, value) in twin.variables().iter().filter_map(|pair| pair.split_once('=')) {
+            let sets_it = |line: &str| line.split('=').next().map(str::trim) == Some(name);
+            let file = texts.iter().rfind(|(_, text)| text.lines().any(sets_it));
+            let source = file.map_or(source, |(path, _)| path).to_owned();
+            self.variables.push((name.to_owned(), Setting { value: value.to_owned(), source }));
+        }
+
+        // A shell has its command in one word.
+        let words = twin.command();
+        let is_direct = words.first().is_some_and(|word| is_server(word));
+        self.add_command(if is_direct { words } else { self.words(&words.join(" ")) }, source, read);
+    }
+
+    /// Adds a command, and the script that it may run.
+    fn add_command(&mut self, words: Vec<String>, source: &str, read: &impl Fn(&str) -> Option<String>) {
+        let script = words
+            .iter()
+            .take(2)
+            .find_map(|path| Some((path.clone(), read(path).filter(|text| text.starts_with("#!"))?)));
+        self.commands.push((words, source.to_owned()));
+
+        if let Some((path, text)) = script {
+            self.add_assignments(&text, &path, read, true);
+            let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+            self.commands.push((self.words(&code.join(" ")), path));
         }
     }
 
@@ -308,6 +351,18 @@ impl StartSettings {
         matches!(&self.commands[..], [(words, _)] if words.first().is_some_and(|word| is_server(word)))
     }
 
+    /// Whether a script between the unit and etcd may give that settings of its own.
+    pub(crate) fn may_compute(&self) -> bool {
+        let [(words, _)] = &self.commands[..] else { return true };
+        let is_harmless = |word: &String| {
+            ["sh", "bash", "env", "-c", "exec"].contains(&word.rsplit('/').next().unwrap_or(word))
+                || word.starts_with("GOMAXPROCS=")
+        };
+        let is_computed = words.iter().any(|word| word.starts_with(['$', '`']));
+        !self.is_direct()
+            && (is_computed || !words.iter().take_while(|word| !is_server(word)).all(is_harmless))
+    }
+
     /// Whether each flag and variable that a process has is set for the next start, too.
     pub(crate) fn has_all(&self, launched: &Settings) -> bool {
         let next = self.launch().map(|(words, variables)| quorate_settings::from_command(&words, &variables));
@@ -317,14 +372,11 @@ impl StartSettings {
     /// What a unit gives etcd; otherwise why that is not known.
     pub(crate) fn launch(&self) -> Result<Invocation, String> {
         let mut variables = self.variable_pairs();
-        if let Some(command) = self.unit_command.as_ref().filter(|_| self.is_direct()) {
-            // systemd splits `$NAME` into words, and `${NAME}` not; it takes a variable that is not set for an empty one
-            let expand = |word: &str| match word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
-                Some(_) => self.words(word).into_iter().filter(|word| !word.starts_with('$')).collect(),
-                None => vec![without_variables(&self.expanded(word))],
-            };
-            return Ok((command.split_whitespace().flat_map(expand).collect(), variables));
+        if self.is_direct() {
+            let is_given = |word: &&String| self.asked.twin.is_some() || !word.starts_with('$');
+            return Ok((self.commands[0].0.iter().filter(is_given).cloned().collect(), variables));
         }
+
         let (flags, mut words) = (flags(&self.start.command), Vec::from_iter(self.program()));
         for name in flags.keys() {
             let value = self.start.get(name).ok_or(format!("a script computes its flag --{name}"))?;
@@ -400,16 +452,6 @@ fn as_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).replace("\r\n", "\n").trim_start_matches('\u{feff}').to_owned()
 }
 
-/// A word without each `${NAME}`.
-fn without_variables(word: &str) -> String {
-    let mut parts = word.split("${");
-    parts
-        .next()
-        .into_iter()
-        .chain(parts.map(|part| part.split_once('}').map_or(part, |(_, rest)| rest)))
-        .collect()
-}
-
 fn unquoted(value: &str) -> &str {
     value.trim().trim_matches(['"', '\''])
 }
@@ -428,7 +470,7 @@ mod tests {
         let mut settings = StartSettings::default();
         let read =
             |path: &str| files.iter().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned());
-        settings.add_unit(properties, "etcd", read);
+        settings.add_unit(Shown(properties), "etcd", read);
         settings.resolve(None, |path| read(path).map(String::into_bytes));
         settings
     }
@@ -469,14 +511,6 @@ mod tests {
             None,
             "a configuration file replaces the environment"
         );
-    }
-
-    #[test]
-    fn unit_that_is_not_reloaded_yet_counts_in_both_versions() {
-        let properties = exec("/usr/bin/etcd") + "NeedDaemonReload=yes\nDropInPaths=/a.conf\n";
-        let settings =
-            unit(&properties, &[("/a.conf", "[Service]\nEnvironment=\"ETCD_FORCE_NEW_CLUSTER=true\"\n")]);
-        assert_eq!(settings.enabled("force-new-cluster").as_deref(), Some("/a.conf"));
     }
 
     #[test]

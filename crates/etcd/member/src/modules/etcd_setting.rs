@@ -17,7 +17,7 @@ use quorate_module::files::{self, WantedAttributes, io_failure};
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_settings::Settings;
-use quorate_settings::releases::{as_flag, in_file};
+use quorate_settings::releases::{as_flag, in_file, known};
 use quorate_settings::trial::Trial;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeMap;
@@ -48,10 +48,10 @@ impl Module for EtcdSetting {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
+        let process = etcd_service::process(args);
+
         // An edit would go into that file, which the next restart deletes.
-        let way_back = super::etcd_fallback::drop_in(
-            super::etcd_service::process(args).nonempty("name").unwrap_or("etcd"),
-        );
+        let way_back = super::etcd_fallback::drop_in(process.nonempty("name").unwrap_or("etcd"));
         if way_back.exists() {
             return Err(Failure::new(format!(
                 "etcd runs with its former settings from {}: first correct its own files, and run quorate restart",
@@ -59,10 +59,10 @@ impl Module for EtcdSetting {
             )));
         }
 
-        let process = etcd_service::process(args);
         let member = Member::find(ctx, &process, args.nonempty("data"))?;
         let editor = Editor { ctx, member: &member };
         let mut texts = editor.replace(args.dict("replace"))?;
+        let mut names = Vec::new();
         for (name, value) in args.dict("settings").into_iter().flatten() {
             let (name, value) =
                 (name.json_text(), Some(str_of(value)).filter(|text| !text.is_empty() && !value.is_null()));
@@ -71,11 +71,14 @@ impl Module for EtcdSetting {
                     "the value of {name} has a character that a file of settings may take for more than text"
                 )));
             }
+            names.extend(value.is_some().then(|| name.clone()));
             texts = editor.change(&texts, &name, value.as_deref()).ok_or_else(|| {
                 Failure::new(format!("no line was found in which {name} can be changed, and nothing else with it: change it by hand"))
             })?;
         }
         texts.retain(|path, text| read(path).as_ref() != Some(text));
+        editor.check_reading(&texts, &names)?;
+
         let tried = |files: &Texts| {
             let wishes = Wishes { version: UnitVersion::Written, files: Some(files), ..Wishes::default() };
             etcd_trial::next_start(ctx, &member, &wishes)
@@ -127,6 +130,23 @@ impl Editor<'_> {
             UnitVersion::Written,
             texts,
         )
+    }
+
+    /// etcd starts with variables and keys that it does not know. If it cannot be asked, the table of releases decides.
+    fn check_reading(&self, texts: &Texts, names: &[String]) -> Result<(), Failure> {
+        let wishes = Wishes { version: UnitVersion::Written, files: Some(texts), ..Wishes::default() };
+        match (
+            etcd_trial::reading(self.ctx, self.member, &wishes, names),
+            names.iter().find(|name| known(name).is_none()),
+        ) {
+            (Trial::Refused(refusal), _) => {
+                Err(Failure::new(format!("{}: `etcd --help` lists its settings", refusal.words)))
+            }
+            (Trial::Inconclusive(why), Some(name)) => {
+                Err(Failure::new(format!("it is not known whether etcd reads {name}, since {why}")))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The texts in which each of these texts is replaced by its value, if that reaches all settings which have one.
@@ -195,22 +215,17 @@ impl Editor<'_> {
         } else {
             ways.push(removed());
         }
-        let is_right = |new: &Texts| {
-            let after = self.read_back(new);
-            let keeps_package =
-                new.iter().all(|(path, text)| !is_packaged(path) || text_of(path).as_ref() == Some(text));
-            (
-                keeps_package,
-                same(after.all(), &wanted) && !after.conflicts(name) && after.has_same_frame(&before),
-            )
-        };
+
         // an upgrade of the package would undo a change of its unit
-        let right = ways
-            .into_iter()
-            .filter_map(with)
-            .map(|new| (is_right(&new), new))
-            .filter(|((_, is_right), _)| *is_right);
-        right.min_by_key(|((keeps_package, _), _)| !keeps_package).map(|(_, new)| new)
+        let mut ways: Vec<Texts> = ways.into_iter().filter_map(with).collect();
+        ways.sort_by_key(|new| {
+            new.iter().any(|(path, text)| is_packaged(path) && text_of(path).as_ref() != Some(text))
+        });
+        ways.dedup();
+        ways.into_iter().find(|new| {
+            let after = self.read_back(new);
+            same(after.all(), &wanted) && !after.conflicts(name) && after.has_same_frame(&before)
+        })
     }
 }
 

@@ -12,13 +12,15 @@ mod cure;
 mod data;
 mod image;
 mod launch;
+mod package;
+mod protections;
 
 use super::etcd_service::{self, PROCESS};
 use crate::examiner::settings::UnitVersion;
 pub(crate) use attempt::NAME;
 use attempt::{Attempt, Ending};
 use data::Data;
-use launch::{Launch, Running};
+use launch::{Launch, Program, Running};
 pub(crate) use launch::{Member, is_engine};
 use quorate_host::Runtime;
 use quorate_module::args::Args;
@@ -42,6 +44,8 @@ static SPEC: Spec = Spec::new(
     Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs, and its next image and flags."),
     Param::path("data").doc("The data directory of the running member. Default: the one in its settings."),
     Param::path("program").doc("The program to try. Default: the one that the unit runs."),
+    Param::list("packages", ParamType::Str).doc("Names or files of packages that are not installed yet. Their program is tried, if it is one of `release`."),
+    Param::str("release").doc("For `packages`: the wanted release, such as `3.6`."),
     Param::bool("reload").default_bool(false).doc("Whether systemd reads the unit's files again before the start, as at a boot."),
     Param::bool("if_running").default_bool(false).doc("Whether to leave out the trial if the member does not run."),
     Param::path("copy_of").doc("A data directory that is about to become the member's. The trial runs on a copy of it."),
@@ -93,6 +97,7 @@ fn of_member(args: &Args, ctx: &Ctx) -> Result<Trial, Failure> {
         copy_of: copy_of.as_deref(),
         seeks_cure: args.bool("cure"),
         files: None,
+        packages: args.nonempty("release").map(|release| (args.strings("packages"), release)),
     };
     Ok(if args.bool("if_running") && member.pid().is_none() {
         Trial::NotNeeded
@@ -110,6 +115,8 @@ pub(crate) fn as_value(trial: &Trial) -> Value {
 pub(crate) struct Wishes<'a> {
     pub(crate) version: UnitVersion,
     pub(crate) program: Option<&'a str>,
+    /// Packages with the next program, and its release.
+    pub(crate) packages: Option<(Vec<String>, &'a str)>,
     /// A directory `member` that is about to replace the present one.
     pub(crate) copy_of: Option<&'a Path>,
     pub(crate) seeks_cure: bool,
@@ -122,6 +129,26 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
     conclude(ctx, |trials| {
         let mut next = member.next_launch(ctx, wishes, trials.scratch.path())?;
         let running = member.running.as_ref();
+        // For other data, the unit and its directories may still change.
+        if let Some(why) = next.obstacle.take().filter(|_| running.is_some() && wishes.copy_of.is_none()) {
+            return Ok(refused(why));
+        }
+
+        // A program that cannot be tried yet, for example without its libraries, is tried once it is installed.
+        if let Some((packages, wanted)) = &wishes.packages {
+            let Some(file) = package::program(ctx, packages, trials.scratch.path()) else {
+                return Ok(Trial::NotNeeded);
+            };
+            next.program = Program::Open(file.into());
+            if !trials
+                .attempt(&next)
+                .release()
+                .is_ok_and(|release| release == *wanted || is_of(&release, wanted))
+            {
+                return Ok(Trial::NotNeeded);
+            }
+        }
+
         // the settings for other data may be written later, and a member that is down has nothing to lose
         if wishes.copy_of.is_some() && (running.is_none() || next.is_of_role()) {
             next = next.without_settings();
@@ -137,6 +164,21 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
             Trial::Starts => trials.data(&next, running, wishes),
             other => Ok(other),
         }
+    })
+}
+
+/// Asks the program of the next start whether it reads these settings. The refusal names one that it would ignore.
+pub(crate) fn reading(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>, names: &[String]) -> Trial {
+    conclude(ctx, |trials| {
+        let next = member.next_launch(ctx, wishes, trials.scratch.path())?;
+        let attempt = trials.attempt(&next);
+        for name in names {
+            if !attempt.reads(name)? {
+                let place = if next.configuration().is_some() { " from a configuration file" } else { "" };
+                return Ok(refused(format!("etcd {} does not read {name}{place}", attempt.release()?)));
+            }
+        }
+        Ok(Trial::Starts)
     })
 }
 

@@ -102,13 +102,6 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
     }
     let (facts, _) =
         facts::collect(&context, &session.cluster, &mut session.reach, Patience::OPERATION).await;
-    for (setting, runs) in
-        settings.iter().flat_map(|setting| facts.cluster.releases.values().map(move |runs| (setting, runs)))
-    {
-        if !setting.value.is_empty() && is_read(&setting.name, runs.minor) == Some(false) {
-            return Err(refused(format!("etcd {runs} does not read {}", setting.name)));
-        }
-    }
     let members: Vec<&SpecMember> =
         session.cluster.spec.members.iter().filter(|it| on.contains(&it.host)).collect();
     let changes = join_all(members.iter().map(|member| change(&context, member, &settings, &facts))).await;
@@ -204,7 +197,10 @@ async fn change(
         Trial::Refused(refusal) => {
             return Err(format!("etcd does not start with these settings: {}", refusal.words));
         }
-        Trial::Inconclusive(why) => context.run.emit(Event::Warning(trial::doubt(name, &why))),
+        Trial::Inconclusive(why) => {
+            check_by_table(&settings, facts)?;
+            context.run.emit(Event::Warning(trial::doubt(name, &why)));
+        }
         Trial::NotNeeded | Trial::Starts => {}
     }
     let is_outdated = match &setup.configuration {
@@ -222,6 +218,18 @@ async fn change(
             .push(format!("{name}: the files have these settings, but the member has not restarted since"));
     }
     Ok(Change { settings, ..change })
+}
+
+/// For a member whose etcd cannot be asked.
+fn check_by_table(settings: &[Setting], facts: &Facts) -> Result<(), String> {
+    for Setting { name, .. } in settings.iter().filter(|setting| !setting.value.is_empty()) {
+        if let Some(runs) =
+            facts.cluster.releases.values().find(|runs| is_read(name, runs.minor) != Some(true))
+        {
+            return Err(format!("etcd {runs} is not known to read {name}"));
+        }
+    }
+    Ok(())
 }
 
 /// Whether a member's value is that of the setting, in any of its spellings.

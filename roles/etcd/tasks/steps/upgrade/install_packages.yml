@@ -6,4 +6,6 @@
 - ansible.builtin.import_tasks: ../../access.yml
 
 - ansible.builtin.include_tasks: "../../{{ etcd_do.upgrade.package_file }}"
-  when: etcd_next.lacks or etcd_halves.is_unfinished
+  when:
+    - etcd_next.lacks or etcd_halves.is_unfinished
+    - etcd_debs | length > 0 or etcd_do.upgrade.program is not match('/(usr/local|opt|home|srv)/')    # no repository has that program

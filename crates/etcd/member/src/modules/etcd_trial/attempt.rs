@@ -6,6 +6,7 @@
 //! has a log, so it ignores its settings `initial-…` and `discovery…`, as it does at a restart.
 
 use super::launch::{Launch, Program};
+use crate::modules::etcd_setting::text;
 use quorate_data::wal;
 use quorate_host::log::last_words;
 use quorate_module::Ctx;
@@ -57,16 +58,38 @@ pub(super) struct Attempt<'a> {
 impl Attempt<'_> {
     /// The release of the program, such as `3.5.9`.
     pub(super) fn release(&self) -> Result<String, String> {
-        let launch =
-            Launch { arguments: vec!["--version".to_owned()], ..self.launch.clone().without_settings() };
-        let printed = self.in_sandbox(None, |sandbox| {
-            self.watch(&mut spawn(sandbox, &launch)?.0, &[], String::new)?;
-            fs::read_to_string(output())
-        })?;
+        let printed = self.version(&[])?;
         let release = printed.lines().find_map(|line| line.strip_prefix("etcd Version:"));
         release
             .map(|release| release.trim().to_owned())
             .ok_or_else(|| "its program prints no release".to_owned())
+    }
+
+    /// What the program prints for `--version` after these flags.
+    fn version(&self, flags: &[String]) -> Result<String, String> {
+        let arguments = [flags, &["--version".to_owned()]].concat();
+        let launch = Launch { arguments, ..self.launch.clone().without_settings() };
+        self.in_sandbox(None, |sandbox| {
+            self.watch(&mut spawn(sandbox, &launch)?.0, &[], String::new)?;
+            fs::read_to_string(output())
+        })
+    }
+
+    /// Whether the program reads a setting from where this start has its settings. It has a variable for each flag, and it
+    /// objects to a value of the wrong type only for the keys that it reads.
+    pub(super) fn reads(&self, name: &str) -> Result<bool, String> {
+        let Some((path, content)) = self.launch.configuration() else {
+            return Ok(!self.version(&[format!("--{name}=")])?.contains("provided but not defined"));
+        };
+
+        let text = text::in_file(&String::from_utf8_lossy(&content), name, Some("[[1]]"));
+        let mut launch = self.launch.clone();
+        launch.files.insert(path, text.ok_or("its configuration file has an unusual form")?.into());
+        match (Attempt { launch: &launch, ..*self }).start(None)? {
+            Ending::Serves => Ok(false),
+            Ending::Ends(words) if words.contains("unmarshal") => Ok(true),
+            Ending::Ends(words) => Err(words),
+        }
     }
 
     /// Starts it with the directory `member` in `copy`, or with no data.
@@ -74,20 +97,18 @@ impl Attempt<'_> {
         let launch = hurried(self.launch).unwrap_or_else(|| self.launch.clone());
         let (settings, (data, log)) = (launch.settings(), launch.directories());
         let (data, log) = (launch.inside(&data), launch.inside(&log));
-        let outputs =
-            settings.get("log-outputs").or(settings.get("log-output")).map_or("", String::as_str).split(',');
-        let is_file = |name: &&str| {
-            !["", "default", "stdout", "stderr", "systemd/journal"].contains(name)
-                && !name.starts_with("/dev/")
-        };
-        let logs: Vec<PathBuf> =
-            outputs.filter(is_file).map(|name| launch.inside(name.trim_start_matches("file://"))).collect();
+        let logs = launch.log_files();
         if urls(&settings, &URLS).any(|(scheme, _)| scheme.starts_with("unix")) {
             return Err(
                 "it listens at a Unix socket, and so cannot be kept from those of the host".to_owned()
             );
         }
         let ending = self.in_sandbox(copy, |sandbox| {
+            for directory in &launch.created {
+                sandbox.vacate(directory)?;
+                fs::create_dir_all(directory)?;
+                own(directory, &launch)?;
+            }
             logs.iter().try_for_each(|path| sandbox.vacate(path))?;
             launch.files.iter().try_for_each(|(path, content)| sandbox.replace(path, content))?;
             give_data(sandbox, &launch, copy.is_some(), &data, &log)?;

@@ -5,11 +5,12 @@
 //!
 //! **Invariant:** only etcd itself is ever started. A script around it could start containers or delete files.
 
-use super::{Wishes, image};
+use super::{Wishes, image, protections};
 use crate::examiner::data::find_holders;
 use crate::examiner::installation::launch_of_process;
 use crate::examiner::member::started;
-use crate::examiner::settings::StartSettings;
+use crate::examiner::process::Process;
+use crate::examiner::settings::{StartSettings, UnitVersion};
 use crate::examiner::shared::unit_properties;
 use crate::modules::etcd_service;
 use crate::modules::etcd_service::container::{ContainerSpec, same_image, set_flag};
@@ -68,6 +69,10 @@ pub(super) struct Launch {
     pub(super) has_own_network: bool,
     /// Its data directory is created for it before the start.
     pub(super) gets_directory: bool,
+    /// Other directories that are.
+    pub(super) created: Vec<PathBuf>,
+    /// Why its unit would not let it start or work.
+    pub(super) obstacle: Option<String>,
     /// Contents that replace those of the host's files, by their paths for the process.
     pub(super) files: BTreeMap<PathBuf, Vec<u8>>,
 }
@@ -89,6 +94,8 @@ impl Launch {
             identity,
             has_own_network: false,
             gets_directory: false,
+            created: Vec::new(),
+            obstacle: None,
             files,
         }
     }
@@ -204,8 +211,20 @@ impl Launch {
         Some(launch)
     }
 
+    /// The files to which it logs.
+    pub(super) fn log_files(&self) -> Vec<PathBuf> {
+        let settings = self.settings();
+        let outputs =
+            settings.get("log-outputs").or(settings.get("log-output")).map_or("", String::as_str).split(',');
+        let is_file = |name: &&str| {
+            !["", "default", "stdout", "stderr", "systemd/journal"].contains(name)
+                && !name.starts_with("/dev/")
+        };
+        outputs.filter(is_file).map(|name| self.inside(name.trim_start_matches("file://"))).collect()
+    }
+
     /// The files that its settings name, as the process names them.
-    fn named_files(&self) -> Vec<String> {
+    pub(super) fn named_files(&self) -> Vec<String> {
         let all = self.settings().into_iter().chain(self.launched());
         all.filter(|(name, path)| name.ends_with("-file") && !path.is_empty()).map(|(_, path)| path).collect()
     }
@@ -216,11 +235,12 @@ impl Launch {
         for _ in 0..2 {
             for path in self.named_files().into_iter().filter(|path| self.paths.on_host(path).is_none()) {
                 let inside = self.inside(&path);
+                if self.files.contains_key(&inside) {
+                    continue;
+                }
                 let content =
                     pid.and_then(|pid| std::fs::read(format!("/proc/{pid}/root{}", inside.display())).ok());
-                self.files
-                    .entry(inside)
-                    .or_insert(content.ok_or(format!("{path} is not a file of the host"))?);
+                self.files.insert(inside, content.ok_or(format!("{path} is not a file of the host"))?);
             }
         }
         Ok(())
@@ -242,16 +262,7 @@ impl Running {
         let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).ok();
         let words =
             |name: &str| Some(read(name)?.split_terminator('\0').map(str::to_owned).collect::<Vec<_>>());
-        let status = read("status")?;
-        let numbers = |name: &str| -> Vec<u32> {
-            let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
-            line.split_whitespace().filter_map(|number| number.parse().ok()).collect()
-        };
-        let identity = Identity {
-            uid: *numbers("Uid:").first()?,
-            gid: *numbers("Gid:").first()?,
-            groups: numbers("Groups:"),
-        };
+        let identity = Process(pid).identity()?;
         let program = Program::Open(Arc::new(File::open(format!("/proc/{pid}/exe")).ok()?));
         let paths = Paths { directory, mounts: spec.and_then(|spec| spec.paths().mounts) };
         let mut launch =
@@ -373,7 +384,12 @@ impl<'a> Member<'a> {
         {
             launch.files.insert(launch.inside(path), text.clone().into());
         }
-        launch.borrow_files(self.pid())?;
+
+        match settings.asked.twin.as_ref().filter(|twin| twin.is_whole) {
+            Some(twin) => launch.obstacle = protections::apply(twin, &mut launch).err(),
+            None if settings.asked.refusal.is_some() => launch.obstacle.clone_from(&settings.asked.refusal),
+            None => launch.borrow_files(self.pid())?,
+        }
         Ok(launch)
     }
 
@@ -384,6 +400,11 @@ impl<'a> Member<'a> {
         if settings.commands.iter().any(|(words, _)| words.iter().any(|word| is_engine(word))) {
             return Err("its unit starts a container".to_owned());
         }
+        let asked = &settings.asked;
+        if asked.twin.is_none() && asked.refusal.is_none() && wishes.version == UnitVersion::Written {
+            return Err("systemd has not shown what it makes of the unit".to_owned());
+        }
+
         let has_all = |running: &Running| settings.has_all(&running.launch.launched());
         let is_same = |running: &Running, path: &String| {
             !wishes.files.is_some_and(|files| files.contains_key(path))
@@ -393,12 +414,13 @@ impl<'a> Member<'a> {
             // the process has the exact words, also those that a script computes
             Some(running)
                 if settings.sources.iter().all(|path| is_same(running, path))
-                    && (has_all(running) || !settings.is_direct()) =>
+                    && !settings.is_direct()
+                    && (has_all(running) || settings.may_compute()) =>
             {
                 let Launch { arguments, variables, .. } = running.launch.clone();
                 (settings.program().or_else(|| running.path()), arguments, variables)
             }
-            Some(running) if !settings.is_direct() && !has_all(running) => {
+            Some(running) if settings.may_compute() && !has_all(running) => {
                 return Err("a script computes some of its settings".to_owned());
             }
             _ => {
@@ -417,9 +439,16 @@ impl<'a> Member<'a> {
             }
         };
         let running = self.running.as_ref().map(|running| running.launch.identity.clone());
-        let identity = match &settings.user {
-            Some((user, groups)) => identity(user, groups).ok_or(format!("its user {user} was not found"))?,
-            None => running.unwrap_or_default(),
+        let of_twin =
+            asked.twin.as_ref().filter(|twin| twin.is_whole).and_then(|twin| twin.process.identity());
+        let identity = match (of_twin, running, &settings.user) {
+            // a script may become another user
+            (_, Some(running), None) if settings.may_compute() => running,
+            (Some(known), ..) | (None, Some(known), _) => known,
+            (None, None, Some((user, groups))) => {
+                identity(user, groups).ok_or(format!("its user {user} was not found"))?
+            }
+            (None, None, None) => Identity::default(),
         };
         Ok(Launch::new(Program::At(program), &arguments, variables, settings.paths().clone(), identity))
     }
