@@ -7,15 +7,15 @@
 mod archive;
 mod files;
 mod places;
+mod restore;
+mod tool;
 
 pub(crate) use places::Places;
 
 use super::etcd_service::PROCESS;
-use files::{create, remove};
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
-use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
@@ -25,10 +25,11 @@ pub struct EtcdVolume;
 static SPEC: Spec = Spec::new("etcd_volume", "Moves or copies the data of a stopped etcd member, with its write-ahead log.")
     .collection("quorate.etcd")
     .params(&[
-        Param::str("action").required().choices(&["empty", "copy", "check", "join", "stage", "place", "pack", "unpack", "arrive"]).doc(
+        Param::str("action").required().choices(&["empty", "copy", "check", "join", "stage", "place", "pack", "unpack", "arrive", "restore", "restorable"]).doc(
             "`empty` moves the data aside, and `copy` copies it there. `check` fails if a process uses it. `join` writes the empty \
              log of a member that was just added. `stage` creates restored data beside it, and `place` makes that the member's. \
-             `pack` writes an archive beside it, `unpack` reads one, and `arrive` makes its content the member's.",
+             `pack` writes an archive beside it, `unpack` reads one, and `arrive` makes its content the member's. \
+             `restore` does the work of `etcd_restore`, and `restorable` only its checks.",
         ),
         Param::path("data").doc("The member's data directory. The stand-in of a pod needs none."),
         Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs."),
@@ -36,9 +37,16 @@ static SPEC: Spec = Spec::new("etcd_volume", "Moves or copies the data of a stop
         Param::path("removes").doc("For `empty`: the data directory stays as it is unless this path exists."),
         Param::str("member").doc("For `join`: the ID of the member, which must never have run."),
         Param::str("cluster").doc("For `join`: the ID of its cluster."),
-        Param::str("snapshot").doc("For `stage`: the file, which is deleted afterwards."),
-        Param::list("options", ParamType::Str).doc("For `stage`: the options of etcdutl."),
+        Param::str("snapshot").doc("The file to restore. `stage` deletes it afterwards."),
+        Param::list("options", ParamType::Str).doc("For `stage` and `restore`: the options of etcdutl."),
         Param::str("mark").doc("For `stage`: marks the staged data as complete, with this text."),
+        Param::str("sha256").doc("For `restore`: as in `etcd_restore`."),
+        Param::str("token").doc("For `restore`: as in `etcd_restore`."),
+        Param::str("bump").doc("For `restore`: as in `etcd_restore`."),
+        Param::str("owner").doc("For `restore`: as in `etcd_restore`."),
+        Param::str("unit").doc("For `restore`: as in `etcd_restore`."),
+        Param::str("image").doc("For `restore`: as in `etcd_restore`."),
+        Param::str("runtime").doc("For `restore`: as in `etcd_restore`."),
     ])
     .visible_to_others();
 
@@ -48,8 +56,12 @@ impl Module for EtcdVolume {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let places = if args.has("data") { Places::on_host(args, ctx) } else { Places::of_stand_in(ctx)? };
         let action = args.text("action");
+        if ["restore", "restorable"].contains(&action) {
+            return restore::on_host(args, ctx, ctx.check || action == "restorable").map(Outcome::changed_if);
+        }
+
+        let places = if args.has("data") { Places::on_host(args, ctx) } else { Places::of_stand_in(ctx)? };
         let spares_data = args.nonempty("removes").is_some_and(|path| !Path::new(path).exists());
         let is_due = match action {
             "empty" => !spares_data || places.has_separate_log(),
@@ -61,7 +73,7 @@ impl Module for EtcdVolume {
             return Ok(Outcome::changed_if(is_due && action != "check"));
         }
         if action == "stage" {
-            return stage(&places, args, ctx);
+            return restore::in_stand_in(&places, args, ctx);
         }
 
         let changed = places.check_unused().and_then(|()| match action {
@@ -83,25 +95,4 @@ impl Module for EtcdVolume {
 pub(super) fn id(args: &Args, name: &str) -> io::Result<u64> {
     u64::from_str_radix(args.text(name), 16)
         .map_err(|_| io::Error::other(format!("`{name}` must be a hexadecimal ID")))
-}
-
-/// Creates restored data with the tool of the member's own image. It has no mark yet, so it does not count as complete.
-fn stage(places: &Places, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-    let (new, snapshot) = (places.beside(".restored"), args.text("snapshot"));
-    let failed = |error: io::Error| Failure::new(format!("cannot create {}: {error}", new.display()));
-    if let Some(mark) = args.nonempty("mark") {
-        let marked =
-            fs::write(new.join(".restored"), mark).and_then(|()| Ok(rustix::fs::syncfs(File::open(&new)?)?));
-        return marked.map(|()| Outcome::changed()).map_err(failed);
-    }
-    remove(&new).and_then(|()| create(new.parent().unwrap_or(&new))).map_err(failed)?;
-    // images of 3.4 have no etcdutl
-    let tool = ["etcdutl", "etcdctl"].into_iter().find_map(|name| ctx.which(name));
-    let tool = tool.ok_or_else(|| Failure::new("the image of the pod has neither etcdutl nor etcdctl"))?;
-    let words =
-        [&tool, "snapshot", "restore", snapshot, "--data-dir", &new.to_string_lossy()].map(str::to_owned);
-    let restored = ctx
-        .run_ok(&ctx.command([&words[..], &args.strings("options")].concat()), "cannot restore the snapshot");
-    fs::remove_file(snapshot).ok();
-    restored.map(|_| Outcome::changed().with("data", new.display().to_string()))
 }

@@ -25,8 +25,6 @@ pub(super) fn stamp(at: SystemTime) -> String {
     at.strftime("%Y%m%dT%H%M%SZ").to_string()
 }
 
-const RESTORE: &str = include_str!("restore.sh");
-
 pub(super) async fn restore(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let args = super::checked(call)?;
     let data = args.text("data");
@@ -34,38 +32,26 @@ pub(super) async fn restore(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     if bump != "auto" && (bump.is_empty() || !bump.bytes().all(|byte| byte.is_ascii_digit())) {
         return Err(TaskFailure::action(format!("bump must be `auto` or a whole number, not `{bump}`")));
     }
-    let mut words: Vec<String> = vec!["sh".into(), "-c".into(), RESTORE.into(), "restore".into()];
-    words.extend(
-        [
-            data,
-            args.text("snapshot"),
-            args.text("sha256"),
-            args.text("name"),
-            args.text("peer"),
-            args.text("initial_cluster"),
-            args.text("token"),
-        ]
-        .map(str::to_owned),
-    );
-    words.push(args.text("bump").to_owned());
-    words.push(if args.bool("skip_hash_check") { "yes" } else { "no" }.to_owned());
-    words.push(args.text("owner").to_owned());
-    words.push(args.text("unit").to_owned());
-    words.push(if call.check { "yes" } else { "no" }.to_owned());
-    words.push(args.text("image").to_owned());
-    words.push(args.text("runtime").to_owned());
-    let argv: Value = words.iter().map(Value::from).collect();
-    let answer = remote::module_now(call, "command", dict! {"argv" => argv}).await?;
-    let text = |name: &str| answer.get(name).map(str_of).unwrap_or_default();
-    let failed = answer.get("rc").map(str_of).is_none_or(|rc| rc != "0");
-    if failed {
-        let said = text("stderr");
-        let lines: Vec<&str> = said.lines().filter(|line| !line.trim().is_empty()).collect();
-        let last = lines.iter().rev().take(3).rev().copied().collect::<Vec<_>>().join(" ");
-        let last = if last.is_empty() { text("msg") } else { last };
-        return Err(TaskFailure::action(format!("cannot restore {data}: {last}")));
+
+    let flags =
+        [("name", "name"), ("initial-advertise-peer-urls", "peer"), ("initial-cluster", "initial_cluster")];
+    let mut options = flags.map(|(flag, name)| format!("--{flag}={}", args.text(name))).to_vec();
+    options.extend(args.bool("skip_hash_check").then(|| "--skip-hash-check=true".to_owned()));
+    let mut job = dict! {
+        "action" => if call.check { "restorable" } else { "restore" },
+        "options" => options.iter().map(Value::from).collect::<Value>(),
+    };
+    for name in ["data", "snapshot", "sha256", "token", "bump", "owner", "unit", "image", "runtime"] {
+        job.insert(name, args.text(name));
     }
-    let mut result = dict! {"changed" => text("stdout").lines().last() != Some("same"), "data" => data};
+
+    let answer = remote::module_now(call, quorate_host::VOLUME, job).await?;
+    if answer.get("failed").is_some_and(Value::is_truthy) {
+        let why = answer.get("msg").map(str_of).unwrap_or_default();
+        return Err(TaskFailure::action(format!("cannot restore {data}: {why}")));
+    }
+
+    let mut result = dict! {"changed" => answer.get("changed").is_some_and(Value::is_truthy), "data" => data};
     if !call.check {
         // this is also needed if an earlier run has created the data, because that run may have been interrupted before
         // this step

@@ -171,15 +171,19 @@ pub(crate) fn with_mounted<T>(ctx: &Ctx, image: &str, work: impl FnOnce(&str) ->
     let image = known.lines().find(|name| same_image(name, image))?;
     let config = run(&["containerd", "config", "dump"]).map(|it| it.stdout_text()).unwrap_or_default();
     let set = config.lines().filter_map(|line| line.trim().strip_prefix("snapshotter = "));
-    let mut snapshotters = set.map(|name| name.trim_matches(['"', '\''])).filter(|name| !name.is_empty());
-    let options = ["--snapshotter", snapshotters.next().unwrap_or("overlayfs")];
+    let snapshotters = set.map(|name| name.trim_matches(['"', '\''])).filter(|name| !name.is_empty());
     let root = "/run/quorate-etcd-programs";
-    let unmount = || images(&[&["unmount", "--rm"], &options[..], &[root]].concat());
-    // an interrupted run may have left it
-    unmount();
-    std::fs::create_dir_all(root).ok()?;
-    let result = images(&[&["mount"], &options[..], &[image, root]].concat()).and_then(|_| work(root));
-    unmount();
+    let unmount = |snapshotter: &str| images(&["unmount", "--rm", "--snapshotter", snapshotter, root]);
+    let mounts = |snapshotter: &&str| {
+        // an interrupted run may have left it
+        unmount(snapshotter);
+        std::fs::create_dir_all(root).is_ok()
+            && images(&["mount", "--snapshotter", snapshotter, image, root]).is_some()
+    };
+
+    let used = snapshotters.chain(["overlayfs", "native"]).find(mounts);
+    let result = used.and_then(|_| work(root));
+    used.and_then(unmount);
     drop(std::fs::remove_dir(root));
     result
 }

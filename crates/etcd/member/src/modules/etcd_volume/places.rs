@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 /// The folder of each volume for former data, and for new data that is not in place yet.
 const ASIDE: &str = ".aside";
 /// The file that says from which snapshot data was restored.
-const MARK: &str = ".restored";
+pub(super) const MARK: &str = ".restored";
 
 pub(crate) struct Places {
     pub(super) data: PathBuf,
