@@ -62,8 +62,9 @@
 - name: Note the configuration that the member runs with
   etcd_fallback:
     state: noted
-    unit: "{{ etcd_process.name }}"
-  when: etcd_runner.is_unit and not etcd_adopted and etcd_conf_text | trim != etcd_noted | trim
+    process: "{{ etcd_process }}"
+    data: "{{ etcd_data }}"
+  when: not etcd_adopted and etcd_conf_text | trim != etcd_noted | trim
 
 - name: Write etcd.conf
   ansible.builtin.template:

@@ -16,9 +16,10 @@
         - name: Compare the process with its next start
           etcd_fallback:
             state: prepared
-            unit: "{{ etcd_process.name }}"
+            process: "{{ etcd_process }}"
+            data: "{{ etcd_data }}"
             warn: "{{ etcd_shows_changes | default(false) }}"
-          when: etcd_runner.is_unit
+          when: etcd_runner.has_host
 
         - ansible.builtin.include_role:
             name: etcd_bound
@@ -43,15 +44,17 @@
         - name: Note what the new process runs with
           etcd_fallback:
             state: noted
-            unit: "{{ etcd_process.name }}"
-          when: etcd_runner.is_unit
+            process: "{{ etcd_process }}"
+            data: "{{ etcd_data }}"
+          when: etcd_runner.has_host
       always:
         - name: Go back to the former settings, if the member does not serve with the new ones
           etcd_fallback:
             state: used
-            unit: "{{ etcd_process.name }}"
+            process: "{{ etcd_process }}"
+            data: "{{ etcd_data }}"
           register: etcd_way_back
-          when: etcd_runner.is_unit and not etcd_skips_way_back | default(false)
+          when: etcd_runner.has_host and not etcd_skips_way_back | default(false)
 
         - name: Wait until {{ etcd_turn }} serves with its former settings
           etcd_health:
@@ -65,7 +68,8 @@
         - name: Note what that process runs with
           etcd_fallback:
             state: noted
-            unit: "{{ etcd_process.name }}"
+            process: "{{ etcd_process }}"
+            data: "{{ etcd_data }}"
           when: etcd_way_back.why is defined
 
         - ansible.builtin.include_role:
@@ -76,7 +80,6 @@
           ansible.builtin.assert:
             that: etcd_way_back.why is not defined
             fail_msg: >-
-              {{ etcd_turn }} did not serve after its restart ({{ etcd_way_back.why | default('') }}). It was started with its former settings, from
-              {{ etcd_way_back.drop_in | default('') }}, and {{ 'does not serve with those either' if etcd_as_before is failed else 'serves again' }}.
-              Your change is kept: correct it, and restart the member again
+              {{ etcd_turn }} did not serve after its restart ({{ etcd_way_back.why | default('') }}). It was started with its former settings,
+              and {{ 'does not serve with those either' if etcd_as_before is failed else 'serves again' }}. {{ etcd_way_back.next | default('') }}
             quiet: true

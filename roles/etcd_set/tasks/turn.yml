@@ -43,7 +43,7 @@
         tasks_from: restart
       vars:
         etcd_new_flags: "{{ etcd_set_plan.flags if etcd_set_plan.edits[etcd_turn] == [] else {} }}"
-        etcd_skips_way_back: true    # the rescue puts the old file back
+        etcd_skips_way_back: "{{ etcd_set_plan.edits[etcd_turn] != [] }}"    # the rescue puts the old file back
   rescue:
     - name: Put the old file back
       ansible.builtin.command:

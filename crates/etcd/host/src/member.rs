@@ -354,6 +354,8 @@ pub enum Oddity {
     StartsElsewhere(String),
     /// This drop-in starts it with former settings, since it has not served with those in its files.
     FellBack(String),
+    /// Its container did not serve with the text that is now in this file, and has the former one again.
+    NotApplied(String),
     /// Another directory has a longer log of the same member.
     DataBeside {
         /// That directory.

@@ -122,7 +122,7 @@ impl Due {
             Self::Outdated(host) if keeps_files(host) => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
-            Self::Odd { host, what: Oddity::FellBack(_) } => {
+            Self::Odd { host, what: Oddity::FellBack(_) | Oddity::NotApplied(_) } => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
             // not a restart: etcd may not start with that configuration, so `sync` first writes that of the inventory
@@ -167,6 +167,10 @@ impl fmt::Display for Due {
             Self::Odd { host, what: Oddity::StartsElsewhere(path) } => {
                 write!(f, "at its next start, etcd on {host} would use {path}, and not its present data")
             }
+            Self::Odd { host, what: Oddity::NotApplied(path) } => write!(
+                f,
+                "etcd on {host} runs with its former settings, since it did not serve with those in {path}: correct that file and put it back, or delete it"
+            ),
             Self::Odd { host, what: Oddity::FellBack(path) } => write!(
                 f,
                 "etcd on {host} runs with its former settings from {path}, since it did not serve with the changed ones: correct these first"
@@ -229,7 +233,8 @@ impl State<'_> {
         for (host, facts) in members() {
             // `sync` writes the inventory's directory into the settings of an outdated member
             let is_due = |what: &&Oddity| {
-                host.wanted.keeps_files || matches!(what, Oddity::DataBeside { .. } | Oddity::FellBack(_))
+                host.wanted.keeps_files
+                    || matches!(what, Oddity::DataBeside { .. } | Oddity::FellBack(_) | Oddity::NotApplied(_))
             };
             let odd = facts.oddities.iter().filter(is_due);
             all.extend(odd.map(|what| Due::Odd { host: host.name(), what: what.clone() }));

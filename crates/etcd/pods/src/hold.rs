@@ -170,7 +170,7 @@ impl Set {
         }
         while self.blocker(name).await?.is_some() {
             if began.elapsed() >= patience {
-                return self.create_substitute(name).await.map(|()| !has_substitute);
+                return self.create_substitute(self.planned(name), name).await.map(|()| !has_substitute);
             }
             tokio::time::sleep(PAUSE).await;
         }

@@ -19,6 +19,7 @@ mod set;
 mod stand_in;
 #[cfg(test)]
 mod tests;
+pub mod way_back;
 
 pub use definition::Definition;
 pub use pod::Pod;

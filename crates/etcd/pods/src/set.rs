@@ -169,13 +169,16 @@ impl Set {
     /// The member of a pod, by that pod or else by the template.
     pub async fn definition(&self, name: &str) -> Result<Definition> {
         let pod = self.pods().await?.iter().find(|pod| pod.name() == name).cloned();
-        let pod = pod.unwrap_or_else(|| self.planned(name));
+        Ok(self.definition_of(pod.unwrap_or_else(|| self.planned(name))).await)
+    }
+
+    pub(crate) async fn definition_of(&self, pod: Pod) -> Definition {
         let (mut known, used) = (self.contents.lock().await, definition::used_by(&pod));
         let read = async |resource: &String| (resource.clone(), self.content(resource).await);
         let new = join_all(used.iter().filter(|resource| !known.contains_key(*resource)).map(read)).await;
         known.extend(new);
         let contents = known.iter().filter(|(resource, _)| used.contains(*resource));
-        Ok(Definition::new(pod, contents.map(|(resource, it)| (resource.clone(), it.clone())).collect()))
+        Definition::new(pod, contents.map(|(resource, it)| (resource.clone(), it.clone())).collect())
     }
 
     async fn content(&self, resource: &str) -> Result<Content> {

@@ -147,8 +147,8 @@ impl Set {
         }
     }
 
-    pub(crate) async fn create_substitute(&self, name: &str) -> Result<()> {
-        let mut pod = as_substitute(self.planned(name).json, name);
+    pub(crate) async fn create_substitute(&self, model: crate::Pod, name: &str) -> Result<()> {
+        let mut pod = as_substitute(model.json, name);
         let own = self.metadata(&substitute(name));
         for field in ["name", "ownerReferences"] {
             pod["metadata"][field] = own[field].clone();

@@ -25,12 +25,15 @@ pub(crate) fn last_error(ctx: &Ctx, runtime: Option<Runtime>, name: &str) -> Opt
     last_fatal(lines(ctx, runtime, name, &[]).ok()?)
 }
 
-/// The last error of a unit, and one with which it has ended if there is any.
-pub(crate) fn last_complaint(ctx: &Ctx, unit: &str) -> Option<String> {
-    let all = lines(ctx, Some(Runtime::Systemd), unit, &[]).ok()?;
-    let since = all.into_iter().rev().take_while(|(.., text)| !text.starts_with("Stopping "));
-    let complaints = since.filter(|(_, fatal, text)| *fatal || quorate_host::excerpt::is_complaint(text));
-    complaints.min_by_key(|(_, fatal, _)| !fatal).map(|(.., text)| text)
+/// The lines since a member was last told to stop, the newest first.
+pub(crate) fn since_stop(ctx: &Ctx, runtime: Runtime, name: &str) -> Vec<Line> {
+    let is_stop = |text: &str| {
+        text.starts_with("Stopping ") || runtime != Runtime::Systemd && text.contains("shutting down")
+    };
+    let all = lines(ctx, Some(runtime), name, &[]).unwrap_or_default();
+    let asked = all.iter().rposition(|(.., text)| is_stop(text)).unwrap_or(0);
+    let ended = all[asked..].iter().position(|(.., text)| text.starts_with("Stopped ")).unwrap_or(0);
+    all.into_iter().skip(asked + ended).rev().collect()
 }
 
 /// The lines that the runtime has, and those of these files, in the order of their times.

@@ -90,9 +90,11 @@ impl Presence {
         let is_by_hand = settings.config_file() != Some(&self.path(CONFIGURATION))
             && Runtime::of(&self.process) != Some(Runtime::StaticPod);
         let mut all = if is_by_hand { oddities::of_clients(settings) } else { Vec::new() };
-        let way_back = crate::modules::etcd_fallback::drop_in(&self.unit);
-        if has_unit && way_back.exists() {
-            all.push(Oddity::FellBack(way_back.display().to_string()));
+        if let Some(runtime) = Runtime::of(&self.process) {
+            let name = self.process.get("name").map_or(self.unit.clone(), str_of);
+            let holders = self.holders.iter().flatten().copied().map(super::Process);
+            let running = holders.into_iter().find(|process| super::installation::is_member(*process));
+            all.extend(crate::modules::etcd_fallback::look(runtime, &name, running, settings));
         }
         if let Some(end) = open {
             all.extend(

@@ -1,34 +1,43 @@
-//! `etcd_fallback`: the way back for a member in a unit that does not serve after a restart.
+//! `etcd_fallback`: the way back for a member in a unit or a container that does not serve after a restart.
 //!
-//! Before the restart, it notes what the process runs with. The way back is a drop-in that starts etcd with that.
+//! Each look at a member notes what its process runs with, as long as its files still show that.
 //!
-//! **Invariant:** neither the user's files nor the data are changed.
+//! **Invariant:** neither the user's edit nor the data is lost.
 
+mod container;
 mod former;
+mod unit;
 
+pub(crate) use unit::{drop_in, end};
+
+use super::etcd_service::{self, PROCESS};
+use super::etcd_trial::Member;
+use crate::examiner::installation::is_member;
+use crate::examiner::process::Process;
 use crate::examiner::settings::{StartSettings, UnitVersion};
-use crate::examiner::shared::unit_properties;
 use crate::examiner::{files, log};
-use former::Former;
+use container::{Definition, NOT_APPLIED};
+use former::{Former, READ_AT_START};
 use quorate_host::Runtime;
-use quorate_host::excerpt::printable;
+use quorate_host::excerpt::{is_complaint, printable};
+use quorate_host::member::Oddity;
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
-use quorate_value::dict;
-use std::path::PathBuf;
+use std::path::Path;
 
 /// The `etcd_fallback` module.
 pub struct EtcdFallback;
 
-static SPEC: Spec = Spec::new("etcd_fallback", "Brings an etcd member in a unit back with the settings that it ran with before a restart.")
+static SPEC: Spec = Spec::new("etcd_fallback", "Brings an etcd member in a unit or a container back with the settings that it ran with before a restart.")
     .collection("quorate.etcd")
     .params(&[
         Param::str("state").required().choices(&["noted", "prepared", "used"]).doc(
             "`noted` records what the process runs with. `prepared` also ends an earlier way back, and returns `differences` to \
-             the next start. `used` starts the member as it was noted, if its files have changed, and then returns `why`.",
+             the next start. `used` starts the member as it was noted, if its settings have changed, and then returns `why` and `next`.",
         ),
-        Param::str("unit").default_str("etcd").doc("The systemd unit that runs the member."),
+        Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs."),
+        Param::path("data").doc("The member's data directory. Default: the one in its settings."),
         Param::bool("warn").default_bool(false).doc("For `prepared`: whether the differences are printed as warnings."),
     ]);
 
@@ -38,117 +47,208 @@ impl Module for EtcdFallback {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let unit = args.text("unit").trim_end_matches(".service");
-        match args.text("state") {
-            "used" if ctx.check => Ok(Outcome::ok()),
-            "used" => go_back(ctx, unit),
-            "prepared" => prepare(ctx, unit, args.bool("warn")),
-            _ => {
-                if let Some(former) = Former::of_running(unit).filter(|_| !ctx.check) {
-                    former.store(unit).map_err(|error| failed(&error))?;
-                }
-                Ok(Outcome::ok())
-            }
+        let process = etcd_service::process(args);
+        let runtime = Runtime::of(process.all()).unwrap_or_default();
+        if !has_way_back(runtime) || ctx.check && args.text("state") != "prepared" {
+            return Ok(Outcome::ok());
         }
-    }
-}
 
-/// The drop-in of a way back. Its name puts it after those of the user.
-pub(crate) fn drop_in(unit: &str) -> PathBuf {
-    format!("/etc/systemd/system/{}.service.d/zz-quorate-fallback.conf", unit.trim_end_matches(".service"))
-        .into()
-}
-
-/// Lets the next start use the user's files again. Returns whether there was a way back.
-pub(crate) fn end(ctx: &Ctx, unit: &str) -> Result<bool, Failure> {
-    let path = drop_in(unit);
-    if ctx.check || !path.exists() {
-        return Ok(path.exists());
-    }
-    std::fs::remove_file(&path).map_err(|error| failed(&error))?;
-    std::fs::remove_file(path.with_extension("yml")).ok();
-    systemctl(ctx, &["daemon-reload"]).map(|()| true)
-}
-
-fn failed(error: &std::io::Error) -> Failure {
-    Failure::new(format!("cannot write the way back to the former settings: {error}"))
-}
-
-fn systemctl(ctx: &Ctx, words: &[&str]) -> Result<(), Failure> {
-    ctx.run_ok(&ctx.command(["systemctl"]).args(words.iter().copied()), "systemctl has failed").map(drop)
-}
-
-fn prepare(ctx: &Ctx, unit: &str, warns: bool) -> Result<Outcome, Failure> {
-    // First, since the process may have its configuration from the drop-in.
-    let running = Former::of_running(unit);
-    let was_in_use = end(ctx, unit)?;
-    let Some(mut former) = running else {
-        // What an earlier process ran with is no way back.
-        if !ctx.check {
-            Former::forget(unit);
-        }
-        return Ok(Outcome::changed_if(was_in_use));
-    };
-
-    let process = dict! {"runtime" => Runtime::Systemd.name()};
-    let next =
-        StartSettings::exactly(ctx, &process, unit, Some(former.pid), UnitVersion::Written, &[].into());
-    let sources = [next.sources.clone(), Vec::from_iter(next.config_file().map(str::to_owned))].concat();
-    let newer = files::newer(sources.iter(), former.process());
-
-    // A script may compute any setting, and a file may have more than settings.
-    let known = former.settings().filter(|_| was_in_use || !newer.is_empty() || next.is_direct());
-    let mut differences =
-        known.map(|now| quorate_settings::differences(&now, next.all())).unwrap_or_default();
-    // only a member without data reads these
-    differences.retain(|line| !line.starts_with("initial-cluster"));
-    if differences.is_empty() {
-        differences.extend(newer.iter().map(|path| format!("{path} is newer than its process")));
-    }
-    former.differences = differences.iter().map(|line| printable(line)).collect();
-    former.is_fallback |= was_in_use;
-    if !ctx.check {
-        former.store(unit).map_err(|error| failed(&error))?;
-    }
-
-    let mut outcome =
-        Outcome::changed_if(was_in_use).with("differences", crate::examiner::view(&former.differences));
-    if warns && !former.differences.is_empty() {
-        let doubt = if former.settings().is_some() {
-            ""
-        } else {
-            ". There is no way back, since its former settings are not known, or force a new cluster"
+        let member = Member::find(ctx, &process, args.nonempty("data"))?;
+        let way = WayBack {
+            ctx,
+            runtime,
+            name: member.unit.trim_end_matches(".service"),
+            process: &process,
+            member,
         };
-        outcome =
-            outcome.warn(format!("this restart changes etcd: {}{doubt}", former.differences.join("; ")));
+        match args.text("state") {
+            "used" => way.go(),
+            "prepared" => way.prepare(args.bool("warn")),
+            _ => way.note().map(|()| Outcome::ok()),
+        }
     }
-    Ok(outcome)
 }
 
-fn go_back(ctx: &Ctx, unit: &str) -> Result<Outcome, Failure> {
-    let is_way_back = |former: &Former| {
-        former.settings().is_some() && (former.is_fallback || !former.differences.is_empty())
+/// Only root can read the process of another user. The kubelet applies an edited manifest by itself.
+fn has_way_back(runtime: Runtime) -> bool {
+    matches!(runtime, Runtime::Systemd | Runtime::Docker | Runtime::Podman)
+        && rustix::process::geteuid().is_root()
+}
+
+/// Notes what a process runs with, and returns the way back that is in use.
+pub(crate) fn look(
+    runtime: Runtime,
+    name: &str,
+    running: Option<Process>,
+    settings: &StartSettings,
+) -> Option<Oddity> {
+    let noted = Former::valid(name);
+    let is_its = |process: &Process| {
+        runtime != Runtime::Systemd || process.unit().as_deref() == Some(name.trim_end_matches(".service"))
     };
-    let Some(former) = Former::load(unit).filter(is_way_back) else { return Ok(Outcome::ok()) };
-
-    // After a refused restart, all is as it was before.
-    let has_restarted = !former.still_runs();
-    if has_restarted || former.is_fallback {
-        former.install(&drop_in(unit)).map_err(|error| failed(&error))?;
-        systemctl(ctx, &["daemon-reload"])?;
-    }
-    if !has_restarted {
-        return Ok(Outcome::changed_if(former.is_fallback));
+    if let Some(former) =
+        running.filter(|_| noted.is_none() && has_way_back(runtime)).filter(is_its).and_then(Former::of)
+    {
+        former.store(name).ok();
     }
 
-    let words = log::last_complaint(ctx, unit).map(|words| format!("its log: {words}"));
-    let why: Vec<String> = former.differences.iter().cloned().chain(words).collect();
-
-    // A restart would only join the job of a start that hangs.
-    systemctl(ctx, &["stop", "--", unit])?;
-    if unit_properties(ctx, unit, &["ActiveState"]).is_some_and(|state| state.contains("failed")) {
-        systemctl(ctx, &["reset-failed", "--", unit])?;
+    // An interrupted restart may have deleted the drop-in.
+    let was_started_so = noted.is_some_and(|former| former.is_fallback && former.still_runs());
+    if runtime == Runtime::Systemd && (was_started_so || drop_in(name).exists()) {
+        return Some(Oddity::FellBack(drop_in(name).display().to_string()));
     }
-    systemctl(ctx, &["start", "--no-block", "--", unit])?;
-    Ok(Outcome::changed().with("why", why.join("; ")).with("drop_in", drop_in(unit).display().to_string()))
+    let mut aside = READ_AT_START.iter().filter_map(|name| Some(settings.path(name)? + NOT_APPLIED));
+    aside.find(|path| Path::new(path).exists()).map(Oddity::NotApplied)
+}
+
+struct WayBack<'a> {
+    ctx: &'a Ctx,
+    runtime: Runtime,
+    /// Of the unit or the container.
+    name: &'a str,
+    process: &'a Args,
+    member: Member<'a>,
+}
+
+impl WayBack<'_> {
+    fn running(&self) -> Option<Former> {
+        let of_unit = || {
+            Process::all()
+                .into_iter()
+                .find(|process| is_member(*process) && process.unit().as_deref() == Some(self.name))
+        };
+        self.member.pid().map(Process).or_else(of_unit).and_then(Former::of)
+    }
+
+    fn note(&self) -> Result<(), Failure> {
+        if Former::load(self.name).is_some_and(|former| former.still_runs()) {
+            return Ok(());
+        }
+        Former::forget(self.name);
+        self.running().map_or(Ok(()), |former| former.store(self.name))
+    }
+
+    fn prepare(&self, warns: bool) -> Result<Outcome, Failure> {
+        let (ctx, running) = (self.ctx, self.running());
+        let present = running.as_ref().map(|running| running.process);
+        let is_in_use = self.runtime == Runtime::Systemd && drop_in(self.name).exists();
+        let mut outcome = Outcome::changed_if(is_in_use);
+
+        if let Some(mut former) = Former::valid(self.name).or(running) {
+            former.process = present.unwrap_or_default();
+            former.is_fallback |= is_in_use;
+            former.container = self.member.spec().map(Definition::of);
+            former.differences = self.differences(&former);
+            if !ctx.check {
+                former.store(self.name)?;
+            }
+
+            outcome = outcome.with("differences", crate::examiner::view(&former.differences));
+            if warns && !former.differences.is_empty() {
+                let doubt = match former.settings() {
+                    Some(_) => "",
+                    None => {
+                        ". There is no way back, since its former settings are not known, or force a new cluster"
+                    }
+                };
+                outcome = outcome
+                    .warn(format!("this restart changes etcd: {}{doubt}", former.differences.join("; ")));
+            }
+        } else if !ctx.check {
+            // What an earlier process ran with is no way back.
+            Former::forget(self.name);
+        }
+
+        if is_in_use {
+            end(ctx, self.name)?;
+        }
+        Ok(outcome)
+    }
+
+    fn differences(&self, former: &Former) -> Vec<String> {
+        let (member, own) = (&self.member, drop_in(self.name).display().to_string());
+        let texts = [(own.clone(), String::new())].into();
+        let next = StartSettings::exactly(
+            self.ctx,
+            &member.details,
+            self.name,
+            member.pid(),
+            UnitVersion::Written,
+            &texts,
+        );
+        let read: Vec<String> = READ_AT_START.iter().filter_map(|name| next.path(name)).collect();
+        let newer = files::newer(
+            next.sources.iter().filter(|path| **path != own).chain(&read),
+            Process(former.process.0),
+        );
+
+        // A later edit replaces the one that was not applied.
+        for path in newer.iter().filter(|_| !self.ctx.check && former.container.is_some()) {
+            std::fs::remove_file(format!("{path}{NOT_APPLIED}")).ok();
+        }
+
+        // A script may compute any setting, and a file may have more than settings.
+        let known =
+            former.settings().filter(|_| former.is_fallback || !newer.is_empty() || !next.may_compute());
+        let mut differences =
+            known.map(|now| quorate_settings::differences(&now, next.all())).unwrap_or_default();
+        // only a member without data reads these
+        differences.retain(|line| !line.starts_with("initial-cluster"));
+        if differences.is_empty() {
+            differences.extend(newer.iter().map(|path| format!("{path} is newer than its process")));
+        }
+        differences.iter().map(|line| printable(line)).collect()
+    }
+
+    fn go(&self) -> Result<Outcome, Failure> {
+        let Some(mut former) = Former::load(self.name).filter(|former| former.settings().is_some()) else {
+            return Ok(Outcome::ok());
+        };
+
+        // After a refused restart, all is as it was before.
+        if former.still_runs() {
+            if former.is_fallback {
+                unit::install(self.ctx, self.name, &former)?;
+            }
+            former.differences.clear();
+            return former.store(self.name).map(|()| Outcome::changed_if(former.is_fallback));
+        }
+
+        let mut why = former.differences.clone();
+        if let Some((old, new)) = former.container.as_ref().zip(self.member.spec()) {
+            // Another release may have changed the data.
+            if old.spec.image != new.image {
+                return Ok(Outcome::ok());
+            }
+            why.extend((!old.spec.is_equivalent(&new)).then(|| "its container is a new one".to_owned()));
+        }
+        if why.is_empty() && !former.is_fallback {
+            return Ok(Outcome::ok());
+        }
+        why.extend(self.last_complaint().map(|words| format!("its log: {words}")));
+
+        let next = if let Some(definition) = &former.container {
+            match definition.bring_back(self.ctx, self.process, &former)?.join(" and ") {
+                kept if kept.is_empty() => "The change was taken back".to_owned(),
+                kept => format!(
+                    "Your change is kept in {kept}: correct it, put it back, and restart the member again"
+                ),
+            }
+        } else {
+            unit::install(self.ctx, self.name, &former)?;
+            unit::restart(self.ctx, self.name)?;
+            format!(
+                "They are in {}. Your change is kept: correct it, and restart the member again",
+                drop_in(self.name).display()
+            )
+        };
+        Ok(Outcome::changed().with("why", why.join("; ")).with("next", next))
+    }
+
+    /// Its last error, and one with which it has ended if there is any.
+    fn last_complaint(&self) -> Option<String> {
+        let lines = log::since_stop(self.ctx, self.runtime, self.name).into_iter();
+        let complaints = lines.filter(|(_, fatal, text)| *fatal || is_complaint(text));
+        complaints.min_by_key(|(_, fatal, _)| !fatal).map(|(.., text)| text)
+    }
 }

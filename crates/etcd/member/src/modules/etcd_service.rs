@@ -16,7 +16,7 @@ mod runtime;
 mod stand_in;
 mod unit;
 
-pub(crate) use engine::{create_container, difference, old_name};
+pub(crate) use engine::{compose_files, create_container, difference, old_name, return_to};
 pub(crate) use owner::add_owner;
 pub use quorate_host::params::PROCESS;
 use quorate_module::args::Args;

@@ -13,7 +13,9 @@ use quorate_looking::session::EtcdSession;
 use quorate_looking::wait::Wait;
 use quorate_looking::{EtcdCall, inventory};
 use quorate_planner::Runtime;
+use quorate_pods::way_back::Former;
 use quorate_protocol::Job;
+use quorate_report::Event;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::time::Duration;
@@ -27,6 +29,8 @@ struct Work<'a> {
     context: EtcdContext,
     pod: MemberPod,
     limit: Duration,
+    /// What the pod runs with, if a new one would differ.
+    former: Option<Former>,
 }
 
 pub(super) async fn pod(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, TaskFailure> {
@@ -45,7 +49,7 @@ pub(super) async fn pod(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, Task
         return Ok(dict! {"changed" => true});
     }
     let limit = Duration::from_secs(session.args.int("timeout").unwrap_or(0).max(1) as u64);
-    let changed = Box::pin(Work { guard, session, context, pod, limit }.carry_out()).await?;
+    let changed = Box::pin(Work { guard, session, context, pod, limit, former }.carry_out()).await?;
     Ok(dict! {"changed" => changed})
 }
 
@@ -58,7 +62,7 @@ impl Work<'_> {
         let state = self.session.args.text("state").to_owned();
         let held = match state.as_str() {
             "staged" => return Box::pin(self.stage()).await.map(|()| true),
-            "started" => return Box::pin(self.start(FOR_EARLIER_PODS)).await,
+            "started" => return Box::pin(self.start_or_go_back(false)).await,
             "restarted" => return Box::pin(self.restart()).await,
             _ => Box::pin(self.hold(Intent::Stop)).await?,
         };
@@ -100,8 +104,7 @@ impl Work<'_> {
             }
         }
 
-        Box::pin(self.hold(Intent::Restart)).await?;
-        let changed = Box::pin(self.start(FOR_EARLIER_PODS)).await?;
+        let changed = Box::pin(self.start_or_go_back(true)).await?;
 
         // The usual probes fail for a learner, and during an alarm, which a restart with a higher quota is to end.
         let seen = self.session.look().await;
@@ -109,6 +112,36 @@ impl Work<'_> {
             self.wait_until_ready(call.host).await?;
         }
         Ok(changed)
+    }
+
+    /// A member that has served, and does not in its new pod, comes back in a substitute.
+    async fn start_or_go_back(&mut self, stops: bool) -> Result<bool, TaskFailure> {
+        let has_served =
+            self.former.is_some() && is_serving(&self.session.look().await, self.session.call.host);
+        if stops {
+            Box::pin(self.hold(Intent::Restart)).await?;
+        }
+        let changed =
+            self.pod.set.start(&self.pod.name, FOR_EARLIER_PODS, self.limit).await.map_err(failure)?;
+        let Err(why) = Box::pin(self.wait_until_serving()).await else { return Ok(changed) };
+
+        let goes_back =
+            |former: &Former| has_served && former.can_return && !self.context.run.is_interrupted();
+        let Some(former) = self.former.take().filter(goes_back) else { return Err(failure(why)) };
+        self.pod
+            .set
+            .go_back(&self.pod.name, &former, self.limit)
+            .await
+            .map_err(|error| failure(format!("{why}. The way back has failed: {error}")))?;
+        let result = match Box::pin(self.wait_until_serving()).await {
+            Ok(()) => "serves again",
+            Err(_) => "does not serve there either",
+        };
+        Err(failure(format!(
+            "{why}. What has changed: {}. It was started with its former settings in a substitute, and {result}. Correct the \
+             StatefulSet, and run quorate sync",
+            former.differences.join("; ")
+        )))
     }
 
     async fn wait_until_ready(&self, host: &str) -> Result<(), TaskFailure> {
@@ -146,8 +179,12 @@ impl Work<'_> {
 
     /// Lets the member run, and waits until it serves.
     async fn start(&mut self, patience: Duration) -> Result<bool, TaskFailure> {
+        let changed = self.pod.set.start(&self.pod.name, patience, self.limit).await.map_err(failure)?;
+        Box::pin(self.wait_until_serving()).await.map(|()| changed).map_err(failure)
+    }
+
+    async fn wait_until_serving(&mut self) -> Result<(), String> {
         let (host, MemberPod { set, name }) = (self.session.call.host, &self.pod);
-        let changed = set.start(name, patience, self.limit).await.map_err(failure)?;
         self.guard.revoke(host);
         let missing = |seen: &Observation| {
             let condition =
@@ -158,7 +195,7 @@ impl Work<'_> {
         let mut wait = Wait::of(self.session.call, self.limit);
         let condition = loop {
             match self.session.wait_until(Duration::from_secs(6), missing).await {
-                Ok(_) => return Ok(changed),
+                Ok(_) => return Ok(()),
                 Err(condition) if self.context.run.is_interrupted() || wait.is_over().await => {
                     break condition;
                 }
@@ -167,12 +204,12 @@ impl Work<'_> {
         };
 
         let report = set.report(name, false).await.ok().unwrap_or_default();
-        let why = report.pod.and_then(|pod| pod.waits).or(report.last_error).unwrap_or(condition);
-        Err(failure(format!(
+        let why = report.last_error.or(report.pod.and_then(|pod| pod.waits)).unwrap_or(condition);
+        Err(format!(
             "the member of {host} does not serve after {} s: {why}. Its log: kubectl -n {} logs {name}",
             began.elapsed().as_secs(),
             set.namespace()
-        )))
+        ))
     }
 
     async fn join(&mut self) -> Result<(), TaskFailure> {

@@ -1,156 +1,110 @@
-//! What a process of etcd runs with, and the drop-in that starts another one with the same.
+//! What a process of etcd runs with, and the record of that on its host.
 
 use crate::examiner::files::newer;
 use crate::examiner::installation::{file_of_process, is_member, variables};
 use crate::examiner::process::Process;
+use quorate_module::Failure;
+use quorate_module::files::{self, WantedAttributes};
 use quorate_settings::{Settings, from_command, readable_part};
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, chown};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Duration;
+
+/// The settings whose files etcd reads only at its start. It reads its own certificate for each connection.
+pub(super) const READ_AT_START: [&str; 3] = ["config-file", "trusted-ca-file", "peer-trusted-ca-file"];
+/// For so long, a run that follows an interrupted restart can still go back.
+const AWAITED: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Former {
-    pub(super) pid: i64,
-    /// When it started, in the kernel's ticks. That tells it from a later process with its ID.
-    began: String,
+    /// The ID of the process, and its [`Process::ticks`].
+    pub(super) process: (i64, u64),
     /// With the whole path of its program.
-    words: Vec<String>,
-    variables: Vec<(String, String)>,
-    directory: String,
-    owner: (u32, u32),
-    /// The text of its configuration file at its start, if it has one, and that is known.
-    configuration: Option<String>,
-    /// To its next start.
+    pub(super) words: Vec<String>,
+    pub(super) variables: Vec<(String, String)>,
+    pub(super) directory: String,
+    pub(super) owner: (u32, u32),
+    /// The texts of [`READ_AT_START`] that are known, by their paths for the process.
+    pub(super) files: BTreeMap<String, String>,
+    pub(super) container: Option<super::container::Definition>,
+    /// To its next start, once a restart has begun.
     pub(super) differences: Vec<String>,
     /// A way back has started it.
     pub(super) is_fallback: bool,
 }
 
 /// It ends with the process, at the next boot.
-fn record(unit: &str) -> PathBuf {
-    format!("/run/quorate-{unit}.former").into()
-}
-
-fn began(process: Process) -> Option<String> {
-    process.stat().get(19).cloned()
+fn record(name: &str) -> String {
+    format!("/run/quorate-{}.former", name.trim_end_matches(".service"))
 }
 
 impl Former {
-    pub(super) fn of_running(unit: &str) -> Option<Self> {
-        let process =
-            Process::all().into_iter().find(|it| is_member(*it) && it.unit().as_deref() == Some(unit))?;
-        if let Some(noted) = Self::load(unit).filter(Self::still_runs) {
-            return Some(noted);
-        }
-
+    /// `None` if it has ended.
+    pub(super) fn of(process: Process) -> Option<Self> {
         let mut words = process.words("cmdline");
         process.link("exe").trim_end_matches(" (deleted)").clone_into(words.first_mut()?);
-        let owner = fs::metadata(format!("/proc/{}", process.0)).ok()?;
+        let owner = process.identity()?;
         let mut former = Self {
-            pid: process.0,
-            began: began(process)?,
+            process: (process.0, process.ticks()?),
             words,
             variables: variables(process),
             directory: process.link("cwd"),
-            owner: (owner.uid(), owner.gid()),
+            owner: (owner.uid, owner.gid),
             ..Self::default()
         };
 
-        let file = former.launched().get("config-file").map(|path| file_of_process(process.0, path));
-        let unchanged = file.filter(|path| newer([path].into_iter(), process).is_empty());
-        former.configuration = unchanged.and_then(|path| fs::read_to_string(path).ok());
+        for name in READ_AT_START {
+            let named =
+                former.settings().and_then(|mut all| all.remove(name)).or(former.launched().remove(name));
+            let Some(path) = named else { continue };
+            let file = file_of_process(process.0, &path);
+            if newer([&file].into_iter(), process).is_empty() {
+                former.files.extend(fs::read_to_string(file).ok().map(|text| (path, text)));
+            }
+        }
         Some(former)
     }
 
-    pub(super) fn load(unit: &str) -> Option<Self> {
-        serde_json::from_slice(&fs::read(record(unit)).ok()?).ok()
+    pub(super) fn load(name: &str) -> Option<Self> {
+        serde_json::from_slice(&fs::read(record(name)).ok()?).ok()
     }
 
-    pub(super) fn store(&self, unit: &str) -> io::Result<()> {
-        write(&record(unit), &serde_json::to_string(self)?, 0o600)
+    /// The record of the running process, or that of the last one that has served, while a restart is under way.
+    pub(super) fn valid(name: &str) -> Option<Self> {
+        let age =
+            fs::metadata(record(name)).and_then(|file| file.modified()).ok()?.elapsed().unwrap_or_default();
+        Self::load(name)
+            .filter(|former| former.still_runs() || !former.differences.is_empty() && age < AWAITED)
     }
 
-    pub(super) fn forget(unit: &str) {
-        fs::remove_file(record(unit)).ok();
+    pub(super) fn store(&self, name: &str) -> Result<(), Failure> {
+        let private = WantedAttributes { mode: Some("0600".into()), ..WantedAttributes::default() };
+        files::write(&record(name), &serde_json::to_vec(self).unwrap_or_default(), &private)
     }
 
-    pub(super) fn process(&self) -> Process {
-        Process(self.pid)
+    pub(super) fn forget(name: &str) {
+        fs::remove_file(record(name)).ok();
     }
 
     pub(super) fn still_runs(&self) -> bool {
-        began(self.process()).as_ref() == Some(&self.began) && is_member(self.process())
+        let process = Process(self.process.0);
+        process.ticks() == Some(self.process.1) && is_member(process)
     }
 
-    fn launched(&self) -> Settings {
+    pub(super) fn launched(&self) -> Settings {
         from_command(&self.words, &self.variables)
     }
 
     /// `None` if they are not known, or must not be used for a second start.
     pub(super) fn settings(&self) -> Option<Settings> {
         let mut settings = self.launched();
-        if settings.contains_key("config-file") {
-            settings = readable_part(self.configuration.as_ref()?.as_bytes());
+        if let Some(path) = settings.get("config-file") {
+            settings = readable_part(self.files.get(path)?.as_bytes());
         }
         let forces = settings.get("force-new-cluster").is_some_and(|value| quorate_settings::is_true(value));
         (!forces).then_some(settings)
     }
-
-    pub(super) fn install(&self, drop_in: &Path) -> io::Result<()> {
-        fs::create_dir_all(drop_in.parent().unwrap_or(drop_in))?;
-        let copy = drop_in.with_extension("yml");
-        if let Some(text) = &self.configuration {
-            write(&copy, text, 0o400)?;
-            chown(&copy, Some(self.owner.0), Some(self.owner.1))?;
-        }
-        write(drop_in, &self.text(&copy), 0o644)
-    }
-
-    fn text(&self, copy: &Path) -> String {
-        let command: Vec<String> = self.words.iter().map(|word| quoted(word).replace('$', "$$")).collect();
-        let mut lines = vec![
-            "# etcd did not serve with its changed files, so Quorate has started it as before. `quorate restart` deletes this.".to_owned(),
-            "[Service]\nExecStart=\nEnvironment=\nEnvironmentFile=".to_owned(),
-            format!("ExecStart={}", command.join(" ")),
-            format!("User={}\nGroup={}", self.owner.0, self.owner.1),
-            format!("WorkingDirectory=-{}", self.directory.replace(char::is_control, "").replace('%', "%%")),
-        ];
-        lines.extend(
-            self.variables
-                .iter()
-                .map(|(name, value)| format!("Environment={}", quoted(&format!("{name}={value}")))),
-        );
-
-        // Only the process sees the copy at that path.
-        if let Some(path) = self.launched().get("config-file") {
-            let [from, to] =
-                [copy, &Path::new(&self.directory).join(path)].map(|path| quoted(&path.to_string_lossy()));
-            lines.push(format!("BindReadOnlyPaths={from}:{to}"));
-        }
-        lines.join("\n") + "\n"
-    }
-}
-
-/// One word of a unit.
-fn quoted(word: &str) -> String {
-    let escaped = |c: char| match c {
-        '%' => "%%".to_owned(),
-        '"' | '\\' => format!("\\{c}"),
-        c if c.is_ascii_control() => format!("\\x{:02x}", c as u8),
-        c => c.to_string(),
-    };
-    format!("\"{}\"", word.chars().map(escaped).collect::<String>())
-}
-
-fn write(path: &Path, text: &str, mode: u32) -> io::Result<()> {
-    let part = path.with_extension("part");
-    fs::remove_file(&part).ok();
-    let mut file = File::options().write(true).create_new(true).mode(mode).open(&part)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(part, path)
 }
 
 #[cfg(test)]
@@ -159,12 +113,6 @@ mod tests {
 
     fn with_flag(flag: &str) -> Former {
         Former { words: vec!["/bin/etcd".to_owned(), flag.to_owned()], ..Former::default() }
-    }
-
-    #[test]
-    fn words_of_a_process_stay_words_of_the_unit() {
-        let text = with_flag("--name=a \"$b\" %H\nUser=root").text(Path::new("/copy"));
-        assert!(text.contains(r#"ExecStart="/bin/etcd" "--name=a \"$$b\" %%H\x0aUser=root""#), "{text}");
     }
 
     #[test]

@@ -16,6 +16,7 @@ use quorate_module::files::{self, WantedAttributes};
 use quorate_module::{Ctx, Failure};
 use quorate_settings::{flags, variable};
 use quorate_system::process::Output;
+use quorate_system::scratch::Scratch;
 use quorate_system::shlex;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -97,10 +98,40 @@ impl Service {
         ctx.run(&ctx.command([program]).args(&command[1..]).args(words).directory(&self.directory))
     }
 
+    fn up(&self, ctx: &Ctx, command: &[String]) -> Result<(), Failure> {
+        let output =
+            self.run(ctx, command, &["up", "-d", "--no-deps", "--no-build", "-t", "60", &self.name])?;
+        let printed = output.stderr_text();
+        let last = printed.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("no error message");
+        if output.ok() {
+            Ok(())
+        } else {
+            Err(Failure::of_command(format!("Compose has failed: {last}"), &output))
+        }
+    }
+
+    pub(super) fn create_again(&self, ctx: &Ctx) -> Result<(), Failure> {
+        let [first, second] = self.commands();
+        self.up(ctx, &first).or_else(|_| self.up(ctx, &second))
+    }
+
     /// Whether Compose would leave the container as it is.
     fn is_current(&self, ctx: &Ctx, command: &[String]) -> bool {
-        let printed = self.run(ctx, command, &["config", "--hash", &self.name]);
-        printed.is_ok_and(|output| output.stdout_text().split_whitespace().any(|word| word == self.hash))
+        let has_hash = |command: &[String]| {
+            let printed = self.run(ctx, command, &["config", "--hash", &self.name]);
+            printed.is_ok_and(|output| output.stdout_text().split_whitespace().any(|word| word == self.hash))
+        };
+
+        // From 2.22 to 5.4, that hash lacks the variables of `env_file`. The resolved project has them as its own.
+        let has_resolved_hash = || {
+            let resolved = self.run(ctx, command, &["config"]).ok().filter(Output::ok)?.stdout_text();
+            let scratch = Scratch::new(resolved.len() as u64).ok()?;
+            let file = ["-f".to_owned(), scratch.write("compose.yml", resolved.as_bytes()).ok()?];
+            Some(has_hash(
+                &command.iter().take_while(|word| *word != "-f").cloned().chain(file).collect::<Vec<_>>(),
+            ))
+        };
+        has_hash(command) || has_resolved_hash() == Some(true)
     }
 
     /// The change that gives etcd these settings. `launch` is what it gets now. The error says what to change by hand.
@@ -140,7 +171,11 @@ impl Service {
         }
         let command = self.commands().into_iter().find(|command| self.is_current(ctx, command));
         let command = command.ok_or_else(|| {
-            by_hand("`config --hash` does not confirm that the file describes this container")
+            let mounts = launch.mounts.join(", ");
+            by_hand(&format!(
+                "`config --hash` does not confirm that the file describes this container: it was edited, or the container was \
+                 started with variables. First make sure that `config` shows the present volumes ({mounts}), or etcd starts empty"
+            ))
         })?;
         for (name, value) in settings {
             let setting =
@@ -173,17 +208,7 @@ impl Change<'_> {
         let write = |path: &str, text: &str| {
             files::write(&files::real_path(path), text.as_bytes(), &WantedAttributes::default())
         };
-        let up = || {
-            let words = ["up", "-d", "--no-deps", "--no-build", "-t", "60", &self.service.name];
-            let output = self.service.run(ctx, &self.command, &words)?;
-            let printed = output.stderr_text();
-            let last = printed.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("no error message");
-            if output.ok() {
-                Ok(())
-            } else {
-                Err(Failure::of_command(format!("Compose has failed: {last}"), &output))
-            }
-        };
+        let up = || self.service.up(ctx, &self.command);
         self.texts.keys().try_for_each(|path| files::backup(path).map(drop))?;
         let written = self.texts.iter().try_for_each(|(path, (_, new))| write(path, new));
         let Err(failure) = written.and_then(|()| up()).and_then(|()| stays_up()) else { return Ok(()) };

@@ -16,7 +16,7 @@ pub(crate) const ETCD_CONFIG: &str = "/etc/etcd/etcd.conf";
 const SAVED_POLICY_LABEL: &str = "quorate.restart";
 
 /// The settings of a container.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct ContainerSpec {
     pub(crate) image: String,
     /// Program and arguments.

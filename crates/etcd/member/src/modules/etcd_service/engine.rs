@@ -49,6 +49,25 @@ pub(crate) fn create_container(ctx: &Ctx, process: &Args, spec: &ContainerSpec) 
     if spec.restart == "no" { Ok(()) } else { engine.enable_at_boot().map(drop) }
 }
 
+/// The files from which Compose has created a container.
+pub(crate) fn compose_files(spec: &ContainerSpec) -> Vec<String> {
+    Service::of(spec).map(|service| service.files).unwrap_or_default()
+}
+
+/// Restarts a container with a former definition. Its compose files have to be the former ones.
+pub(crate) fn return_to(ctx: &Ctx, process: &Args, former: &ContainerSpec) -> Result<(), Failure> {
+    let engine = Engine::new(ctx, process, process.text("runtime"));
+    write_started_settings(ctx, process, "")?;
+    match (engine.find()?, Service::of(former)) {
+        (Some((name, found)), _) if name == engine.name && found.spec.is_equivalent(former) => {
+            engine.halt(&name, &found)?;
+            engine.start_as_it_is(false)
+        }
+        (_, Some(service)) => service.create_again(ctx),
+        (found, None) => engine.replace(found, former, true),
+    }
+}
+
 /// The compose files that would change for the `flags` of a container, each with its lines. It is a failure if etcd
 /// cannot be given these flags.
 pub(crate) fn difference(ctx: &Ctx, process: &Args) -> Result<serde_json::Value, Failure> {

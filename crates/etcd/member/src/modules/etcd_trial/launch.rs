@@ -356,7 +356,7 @@ impl<'a> Member<'a> {
         self.running.as_ref().map(|running| running.pid)
     }
 
-    fn spec(&self) -> Option<ContainerSpec> {
+    pub(crate) fn spec(&self) -> Option<ContainerSpec> {
         self.details.get("shape").and_then(Value::as_dict).map(ContainerSpec::from_dict)
     }
 
