@@ -18,6 +18,16 @@
   ignore_unreachable: true
   any_errors_fatal: false   # otherwise an unreachable host would end the play for all hosts, without a message
 
+- name: Copy the files that etcd_extra_config names from another member
+  ansible.builtin.include_tasks:
+    file: named_file.yml
+    apply:
+      tags: always
+  loop: "{{ etcd_named_files }}"
+  loop_control:
+    loop_var: etcd_named_file
+  when: not etcd_adopted
+
 - name: Record the corruption checks of the member
   ansible.builtin.set_fact:
     etcd_checks_written: "{{ etcd_corruption_checks }}"

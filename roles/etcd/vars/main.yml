@@ -134,7 +134,7 @@ etcd_process:
   runtime: "{{ etcd_runtime }}"
   name: "{{ lookup('quorate.etcd', 'process_name') }}"
   image: "{{ etcd_image }}"
-  argv: [etcd, --config-file, /etc/etcd/etcd.conf]
+  argv: "{{ ['etcd', '--config-file', '/etc/etcd/etcd.conf'] + etcd_only_flags }}"
   mounts: ["/etc/etcd:/etc/etcd:ro,z", "{{ etcd_data }}:{{ etcd_data }}:z"]    # z: with SELinux, containers may use them
   like_most: "{{ lookup('quorate.etcd', 'likes') }}"
   flags: "{{ lookup('quorate.etcd', 'join_flags') }}"
@@ -145,14 +145,20 @@ etcd_ctl_image: "{{ lookup('quorate.etcd', 'ctl_image') }}"
 etcd_image_of_most: "{{ lookup('quorate.etcd', 'image_of_most') }}"
 
 # What the members demand of certificates: common names of peers, and one host name for each port.
-etcd_allowed_cns: "{{ etcd_extra_config['peer-transport-security']['allowed-cn'] | default([], true) }}"
-etcd_peer_sans: "{{ (etcd_extra_config['peer-transport-security']['allowed-hostname'] | default([], true))[:1] | map('regex_replace', '^', 'DNS:') | list }}"
-etcd_client_sans: "{{ (etcd_extra_config['client-transport-security']['allowed-hostname'] | default([], true))[:1] | map('regex_replace', '^', 'DNS:') | list }}"
+etcd_allowed_cns: "{{ [etcd_extra_config['peer-transport-security']['allowed-cn'] | default([], true)] | flatten }}"
+etcd_peer_sans: "{{ ([etcd_extra_config['peer-transport-security']['allowed-hostname'] | default([], true)] | flatten)[:1] | map('regex_replace', '^', 'DNS:') | list }}"
+etcd_client_sans: "{{ ([etcd_extra_config['client-transport-security']['allowed-hostname'] | default([], true)] | flatten)[:1] | map('regex_replace', '^', 'DNS:') | list }}"
 
 # ── Its configuration ───────────────────────────────────────────────────────────────────────────────────────
 etcd_listed: "{{ lookup('quorate.etcd', 'listed') }}"    # initial-cluster for a member that joins
 etcd_corruption_checks: "{{ lookup('quorate.etcd', 'corruption_checks') }}"
 etcd_configuration_models: "{{ lookup('quorate.etcd', 'configuration_models') }}"
+# etcd reads these only as flags.
+etcd_only_flags: "{{ etcd_extra_config.items() | selectattr(0, 'match', 'raft-') | map('join', '=') | map('regex_replace', '^', '--') | list }}"
+# The files that etcd_extra_config names: lists of revoked certificates, and the keys for tokens.
+etcd_named_files: >-
+  {{ (etcd_extra_config.values() | select('mapping') | selectattr('crl-file', 'defined') | map(attribute='crl-file') | list
+      + etcd_extra_config['auth-token'] | default('') | regex_findall('-key=(/[^,]+)')) | unique | list }}
 etcd_quota_bytes: "{{ etcd_quota | string | human_to_bytes }}"
 etcd_conf_text: "{{ lookup('ansible.builtin.template', 'etcd.conf.j2') }}"
 etcd_unit_text: "{{ lookup('ansible.builtin.template', 'etcd.service.j2') }}"

@@ -5,7 +5,7 @@
 use super::found::{SETTINGS, quoted};
 use quorate_doctor::setup::{Setup, is_loopback, urls};
 use quorate_etcd::Endpoint;
-use quorate_operations::actions::settings::mistakes;
+use quorate_operations::actions::settings::{ONLY_FLAGS, TLS_FIELDS, mistakes};
 use quorate_settings::releases::{KEYS, Kind, in_file, known};
 use quorate_value::{Dict, Value, dict, from_json_str, to_json};
 use std::net::IpAddr;
@@ -40,7 +40,14 @@ const OF_ROLE: [&str; 16] = [
 ];
 
 /// Flags that a configuration file has in a section: the flag, the section, and the key.
-const IN_SECTIONS: [(&str, &str, &str); 8] = [
+const IN_SECTIONS: [(&str, &str, &str); 11] = [
+    ("client-crl-file", "client-transport-security", "crl-file"),
+    ("peer-crl-file", "peer-transport-security", "crl-file"),
+    (
+        "experimental-peer-skip-client-san-verification",
+        "peer-transport-security",
+        "skip-client-san-verification",
+    ),
     ("peer-cert-allowed-cn", "peer-transport-security", "allowed-cn"),
     ("peer-cert-allowed-hostname", "peer-transport-security", "allowed-hostname"),
     ("peer-skip-client-san-verification", "peer-transport-security", "skip-client-san-verification"),
@@ -111,15 +118,23 @@ fn sections(setup: &Setup, file: &str) -> Dict {
     let mut sections = std::collections::BTreeMap::<&str, Dict>::new();
 
     for (flag, section, key) in IN_SECTIONS {
-        let of_flag = |text: &str| {
-            if key.starts_with("allowed") {
+        let of_flag = |text: &str| match key {
+            "allowed-cn" | "allowed-hostname" if text.contains(',') => {
                 text.split(',').map(Value::from).collect()
-            } else {
-                Value::Bool(quorate_settings::is_true(text))
             }
+            "allowed-cn" | "allowed-hostname" => Value::from(text),
+            "crl-file" => Value::from(setup.on_host(text)),
+            _ => Value::Bool(quorate_settings::is_true(text)),
+        };
+        let of_field = || {
+            let (_, field) = TLS_FIELDS.iter().find(|(known, _)| *known == key)?;
+            file.get(if section.starts_with("peer") { "PeerTLSInfo" } else { "ClientTLSInfo" })?.get(field)
         };
         let value = match setup.configuration {
-            Some(_) => file.get(section).and_then(|section| section.get(key)).cloned(),
+            Some(_) if flag.starts_with("experimental") => setup.current(flag).map(of_flag),
+            Some(_) => {
+                of_field().or_else(|| file.get(section)?.get(key).filter(|_| key != "crl-file")).cloned()
+            }
             None => setup.current(flag).map(of_flag),
         };
         if let Some(value) = value.filter(Value::is_truthy) {
@@ -181,6 +196,10 @@ fn is_check_of_role(file: &str, name: &str) -> bool {
 
 /// A setting as an entry of `etcd_extra_config`, if that may have it, and if it suits other hosts.
 fn as_extra(name: &str, text: &str, address: &str) -> Option<Dict> {
+    if ONLY_FLAGS.contains(&name) {
+        return Some(dict! {name => text});
+    }
+
     let &(key, kind, ..) = known(name).filter(|row| KEYS.contains(row))?;
     if name.ends_with("-urls") && !suit_any_host(&urls(Some(text)), address) {
         return None;

@@ -16,6 +16,17 @@ use quorate_settings::releases::Kind::{self, Bool, Count, List, Nanoseconds, Sec
 use quorate_settings::releases::{KEYS, Known, NEWEST, SECURITY, carry_over, nanoseconds};
 use quorate_value::{Dict, Value, dict, str_of};
 
+/// Keys of the sections for TLS that the role writes as fields of etcd's `ClientTLSInfo` and `PeerTLSInfo`, unless they are lists.
+/// Each release reads those, also where it has no such key.
+pub const TLS_FIELDS: [(&str, &str); 4] = [
+    ("crl-file", "CRLFile"),
+    ("allowed-cn", "AllowedCN"),
+    ("allowed-hostname", "AllowedHostname"),
+    ("skip-client-san-verification", "SkipClientSANVerify"),
+];
+/// etcd reads these only as flags, and does so also beside a configuration file. The role passes them.
+pub const ONLY_FLAGS: [&str; 2] = ["raft-read-timeout", "raft-write-timeout"];
+
 pub(super) async fn settings(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let args = checked(call)?;
     let empty = Dict::new();
@@ -54,6 +65,12 @@ pub fn mistakes(settings: &Dict, minor: Option<u32>) -> Vec<String> {
             wrong.push(format!("`{name}` cannot be set here: {by}"));
             continue;
         }
+        if ONLY_FLAGS.contains(&name.as_str()) {
+            if nanoseconds(&str_of(value)).is_none() || minor == Some(4) {
+                wrong.push(format!("`{name}` needs etcd 3.5 or later, and a time such as 10s"));
+            }
+            continue;
+        }
         let Some(kind) = kind_of(&name, &name, KEYS, minor, &mut wrong) else { continue };
         match value.as_dict() {
             Some(inner) if kind == Security => {
@@ -62,6 +79,12 @@ pub fn mistakes(settings: &Dict, minor: Option<u32>) -> Vec<String> {
                     let full = format!("{name}.{inner}");
                     if ROLE_TLS_KEYS.contains(&inner.as_str()) {
                         wrong.push(format!("`{full}` cannot be set here: etcd_tls turns TLS on, with certificates of the inventory's CA"));
+                    } else if value.as_list().is_none() && TLS_FIELDS.iter().any(|(key, _)| *key == inner) {
+                        wrong.extend(type_error(
+                            &full,
+                            if inner.starts_with("skip") { Bool } else { Text },
+                            value,
+                        ));
                     } else if let Some(kind) = kind_of(&inner, &full, SECURITY, minor, &mut wrong) {
                         wrong.extend(type_error(&full, kind, value));
                     }
