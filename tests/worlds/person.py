@@ -241,7 +241,7 @@ class Operator:
         raise Ending("untrue", f"`{command}` ends with {result.returncode}")
 
     def run(self, command: str, may_be_killed: bool) -> Result:
-        if command.startswith("ssh") and self.site.world.access == "sudo-password":
+        if command.startswith("ssh") and (self.site.world.access == "sudo-password" or "ssh -t" in command):
             return self.type(command, shlex.join(["python3", str(HERE / "terminal.py"), SUDO_PASSWORD, command]))
         if self.kill == "never" or not may_be_killed or not command.startswith("quorate"):
             return self.type(command)

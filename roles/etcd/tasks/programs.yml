@@ -34,6 +34,28 @@
   changed_when: etcd_labels.stdout | default('') != ''
   when: etcd_by_dnf and etcd_runner.is_unit
 
+# Its rules let only root run a program that no package has brought.
+- name: Let fapolicyd trust the programs
+  ansible.builtin.command:
+    argv:
+      - sh
+      - -c
+      - |
+        [ -d /etc/fapolicyd/trust.d ] || exit 0
+        file=/etc/fapolicyd/trust.d/quorate-etcd
+        wanted=$(for program in /opt/etcd/3.*/bin/*; do echo "$program $(stat -c %s "$program") $(sha256sum <"$program" | cut -c -64)"; done)
+        [ "$wanted" = "$(cat "$file" 2>/dev/null)" ] || { echo "$wanted" >"$file" && chmod 644 "$file" && echo changed; } || exit
+        runs() { runuser -u etcd -- "$0" --version >/dev/null 2>&1; }
+        systemctl is-active -q fapolicyd && ! runs || exit 0
+        fapolicyd-cli --update >/dev/null
+        for _ in $(seq 120); do runs && exit; sleep 1; done
+        echo "fapolicyd does not let the user etcd run $0, although $file lists it: check trust in fapolicyd.conf" >&2; exit 1
+      - "/opt/etcd/{{ etcd_release.version }}/bin/etcd"
+    expand_argument_vars: false
+  register: etcd_trusted
+  changed_when: etcd_trusted.stdout | default('') != ''
+  when: etcd_by_dnf and etcd_runner.is_unit
+
 # Once the release is selected, a host that boots starts it.
 - when: etcd_tries_release | default(false) and not ansible_check_mode
   block:

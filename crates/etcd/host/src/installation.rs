@@ -16,6 +16,9 @@ pub struct Installation {
     pub machine: String,
     /// The user that logged in, if it is not root.
     pub login: Option<String>,
+    /// The helper has got a terminal, since sudo demands one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_terminal: bool,
     /// `k3s` or `rke2`.
     pub distribution: Option<String>,
     pub addresses: Vec<IpAddr>,

@@ -670,12 +670,12 @@ mod tests {
     #[test]
     fn each_setting_gets_a_variable_or_is_named() {
         let flags = "--max-request-bytes=10485760 --grpc-keepalive-timeout=5s --enable-v2 --cors={{x}} --cipher-suites=A,B \
-                     --listen-client-urls=http://0.0.0.0:2379 --peer-crl-file=secret";
+                     --listen-client-urls=http://0.0.0.0:2379 --discovery=secret";
         let present = [
             r#"{ cors: !unsafe "{{x}}", enable-v2: true, grpc-keepalive-timeout: 5000000000, max-request-bytes: 10485760 }"#,
             r#"etcd_cipher_suites: ["A", "B"]"#,
             r#"etcd_listen: ["0.0.0.0"]"#,
-            "do not get these settings: peer-crl-file\n",
+            "do not get these settings: discovery\n",
         ];
         assert_has(&inventory(with_flags(flags), "a"), &present, &["secret"]);
     }
@@ -694,6 +694,11 @@ mod tests {
         ];
         let text = inventory(with_flags(flags), "a").replace(settings::OWN_ADDRESS, "@");
         assert_has(&text, &present, &["do not get", "!unsafe"]);
+
+        let flags = with_flags("--peer-crl-file=/crl --peer-cert-allowed-cn=a --raft-read-timeout=9s");
+        let kept = [r#"{ crl-file: "/crl", allowed-cn: "a" }"#, r#"raft-read-timeout: "9s""#];
+        assert_has(&inventory(flags, "a"), &kept, &["do not get"]);
+        assert_has(&inventory(unit("name: a\nPeerTLSInfo: {CRLFile: /crl, AllowedCN: a}"), "a"), &kept[..1], &[]);
 
         let file = unit("name: a\npeer-transport-security:\n  allowed-hostname: [etcd.example]\n");
         assert_has(&inventory(file, "a"), &[r#"{ allowed-hostname: ["etcd.example"] }"#], &[]);

@@ -28,9 +28,9 @@ impl Setup {
         let beside = from_command(&self.command, &self.launcher.variables).into_iter().filter(is_lost);
         let beside: Vec<String> = beside.map(|(name, value)| format!("{name}={value}")).collect();
 
-        // etcd's sample file has the settings of its former proxy.
+        // etcd's sample file has the settings of its former proxy, and the role passes those of raft as flags.
         let is_unknown = |name: &&String| {
-            known(name).is_none() && !name.starts_with("proxy") && !name.starts_with("discovery")
+            known(name).is_none() && !["proxy", "discovery", "raft-"].iter().any(|start| name.starts_with(start))
         };
         let unknown: Vec<String> = self.next.settings().keys().filter(is_unknown).cloned().collect();
 

@@ -58,6 +58,7 @@ impl Host {
             return Err(why.to_string());
         }
         let shell = Shell { sudo: installation.login.as_ref().is_some_and(|user| user != "root"), ..shell };
+        let shell = if installation.has_terminal && shell.sudo { with_terminal(shell) } else { shell };
         Ok(Self { name: name.to_owned(), shell, installation, link })
     }
 
@@ -149,15 +150,18 @@ fn shell(target: &Target, become_: Option<&Become>) -> Shell {
         ConnectionKind::Container(_) => words.extend([&target.address, "sh", "-c"].map(str::to_owned)),
         ConnectionKind::Pod(_) => words.extend([&target.address, "--", "sh", "-c"].map(str::to_owned)),
     }
-    let asks = matches!(target.kind, ConnectionKind::Ssh) && become_.is_some_and(|it| it.password.is_some());
-    let without_terminal = asks.then(|| shlex::join(&words));
-    if asks {
-        words.insert(1, "-t".to_owned());
-    }
-    Shell {
-        login: shlex::join(&words),
-        without_terminal,
-        sudo: target.user.as_ref().is_some_and(|user| user != "root"),
+    let sudo = target.user.as_ref().is_some_and(|user| user != "root");
+    let shell = Shell { login: shlex::join(&words), without_terminal: None, sudo };
+    if become_.is_some_and(|it| it.password.is_some()) { with_terminal(shell) } else { shell }
+}
+
+/// For a sudo that asks for a password, or has `requiretty`.
+fn with_terminal(shell: Shell) -> Shell {
+    match shell.login.strip_prefix("ssh ").filter(|_| shell.without_terminal.is_none()) {
+        Some(rest) => {
+            Shell { login: format!("ssh -t {rest}"), without_terminal: Some(shell.login.clone()), ..shell }
+        }
+        None => shell,
     }
 }
 

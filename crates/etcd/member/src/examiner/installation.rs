@@ -85,6 +85,7 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
         |name: &&str| Path::new(&format!("/var/lib/rancher/{name}/server/db/etcd")).is_dir();
     Installation {
         machine: machine(),
+        has_terminal: std::fs::File::open("/dev/tty").is_ok(),
         login: ctx.env("SUDO_USER"),
         addresses: super::network::addresses(),
         distribution: ["k3s", "rke2"].into_iter().find(has_distribution).map(str::to_owned),

@@ -45,6 +45,14 @@ pub(super) async fn pod(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, Task
     if let Some(owner) = pod.set.owner() {
         return Err(failure(quorate_planner::PodTrouble::Owned(owner)));
     }
+
+    let state = session.args.text("state");
+    let former = if ["restarted", "started"].contains(&state) { pod.set.former(&pod.name).await.map_err(failure)? } else { None };
+    if let Some(former) = former.as_ref().filter(|_| state == "restarted") {
+        let doubt = if former.can_return { "" } else { ". There is no way back, since its image changes" };
+        let changes = former.differences.join("; ").replace(char::is_control, " ");
+        context.run.emit(Event::Warning(format!("{}: this restart changes etcd: {changes}{doubt}", call.host)));
+    }
     if call.check {
         return Ok(dict! {"changed" => true});
     }
