@@ -70,7 +70,7 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<(&'static str, Unread)> 
         None => vec![("the log", state.log.unread()), ("the packet filters", state.filters.unread())],
         why => vec![("the log, the files, the load and the network", why)],
     };
-    readings.extend(member.unread.iter().map(|why| ("other containers and units", Some(why))));
+    readings.extend(member.unread.iter().map(|why| ("some containers, units or files", Some(why))));
     readings.push(("the metrics", member.metrics.unread().filter(|_| cluster.is_healthy(member))));
     let mut all: Vec<_> = readings.into_iter().filter_map(|(what, why)| Some((what, why?.clone()))).collect();
 

@@ -117,9 +117,12 @@ pub async fn collect(
             .is_ok_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
             && !is_healthy(host)
             && !patience.data.is_zero()
-            && let Some(verified) = query(context, cluster, host, Depth::Data, patience.data).await
         {
-            *answer = Ok(verified);
+            // A report does without the check of a large store. A change must not take that for a sound one.
+            let verified = examine(context, cluster, host, Depth::Data, patience.data).await;
+            if verified.is_ok() || patience.data > Patience::REPORT.data {
+                *answer = verified;
+            }
         }
     });
     join_all(verified).await;

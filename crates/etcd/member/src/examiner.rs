@@ -65,7 +65,10 @@ pub(crate) fn examine(ctx: &Ctx, question: &Question) -> Result<HostReport, Fail
     let pem_file = |path: &String| Some((path.clone(), clients::pem_file(path)?));
     Ok(HostReport {
         installation: question.installation.then(|| installation::find(ctx)),
-        member: member.transpose()?.flatten(),
+        member: match member.transpose()? {
+            Some(Reading::Unknown(quorate_host::Unread::Unfinished(why))) => return Err(Failure::new(why)),
+            other => other.and_then(Reading::into_seen),
+        },
         activity: question.activity.as_ref().map(|data| activity::measure(Path::new(data))),
         replays_v2: replays.transpose()?,
         surroundings: question.surroundings.as_ref().map(|wanted| surroundings(ctx, wanted)),

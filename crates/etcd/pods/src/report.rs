@@ -50,7 +50,11 @@ impl Set {
                 });
             }
             Some(pod) => {
-                let log = self.last_log(pod).await?;
+                let log = match self.last_log(pod).await {
+                    Err(error @ Error::Forbidden { .. }) => return Err(error),
+                    // The kubelet may just have replaced the container. Its data then counts as unread.
+                    log => log.unwrap_or_default(),
+                };
                 last_error = quorate_host::log::last_error_in(&log, started.is_none() && !pod.was_killed());
                 waits = pod.obstacle().or(pod.last_end());
                 if waits.is_none()
@@ -123,9 +127,13 @@ impl Set {
         let unready = self.readiness_of(pod).await.filter(|unready| age > unready.delay.as_secs());
 
         // The last container that has ended comes last, since it tells most.
-        let present = if pod.started().is_some() { self.log(pod, false).await.ok() } else { None };
-        let log: String = present.into_iter().chain(self.last_log(pod).await.ok()).collect();
-        (unready.map(|unready| unready.why), quorate_host::log::errors_in(&log))
+        let present = if pod.started().is_some() { Some(self.log(pod, false).await) } else { None };
+        let logs: Vec<Result<String>> = present.into_iter().chain([self.last_log(pod).await]).collect();
+        let mut errors = quorate_host::log::errors_in(&logs.iter().flatten().cloned().collect::<String>());
+        let failure =
+            logs.iter().find_map(|log| log.as_ref().err()).filter(|_| !pod.container_id().is_empty());
+        errors.extend(failure.map(|error| format!("(not known, since it cannot be read: {error})")));
+        (unready.map(|unready| unready.why), errors)
     }
 
     /// Bitnami's `disasterRecovery.enabled`. A pod that is being deleted comes back as the StatefulSet now describes it.
@@ -149,11 +157,7 @@ impl Set {
         if runs && pod.restarts() == 0 {
             return Ok(String::new());
         }
-        match self.log(pod, runs).await {
-            Err(error @ Error::Forbidden { .. }) => Err(error),
-            // the kubelet may just have replaced the container
-            log => Ok(log.unwrap_or_default()),
-        }
+        self.log(pod, runs).await
     }
 }
 

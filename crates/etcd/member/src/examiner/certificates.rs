@@ -1,6 +1,7 @@
 //! Describes the certificates of a member, and finds one with which a client can connect to it.
 
 use super::{entries, file_name, text};
+use crate::examiner::process::known_text;
 use quorate_host::question::CertificateFiles;
 use quorate_host::surroundings::{Certificate as Described, ClientFiles};
 use quorate_pki::cert::Certificate;
@@ -54,16 +55,20 @@ pub(crate) fn in_file(path: &str) -> String {
     blocks.collect::<Vec<_>>().join("\n")
 }
 
-/// Describes a file with certificates, if it exists.
+fn is_readable(path: &Path) -> bool {
+    path.is_file() && known_text(path).map(Zeroizing::new).is_ok()
+}
+
+/// Describes a file with certificates, if it can be read.
 pub(super) fn describe(wanted: &CertificateFiles) -> Option<Described> {
     let path = Path::new(&wanted.path);
-    let all = path.is_file().then(|| load(path))?;
+    let all = is_readable(path).then(|| load(path))?;
     let Some(first) = all.first() else {
         return Some(Described { path: wanted.path.clone(), ..Described::default() });
     };
     let names =
         ext::find(&first.extensions, ext::ALT_NAME).and_then(|it| ext::read_alt_names(&it.value).ok());
-    let key = wanted.key.as_deref().map(Path::new).filter(|key| key.is_file());
+    let key = wanted.key.as_deref().map(Path::new).filter(|key| is_readable(key));
     let roots = wanted.ca.as_deref().map(|ca| load(Path::new(ca))).filter(|roots| !roots.is_empty());
     let is_own_key = |path: &PathBuf| public_key(path).as_ref() == Some(&first.public);
     let matches = key.map(|key| is_own_key(&key.to_owned()));

@@ -61,7 +61,7 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
     for name in unit_names(in_units) {
         let shown = output(ctx, &["systemctl", "show", PROPERTIES, "--", &format!("{name}.service")]);
         unread.extend(shown.unread().cloned());
-        if let Some(unit) = shown.seen().and_then(|shown| unit(ctx, &name, shown)) {
+        if let Some(unit) = shown.seen().and_then(|shown| unit(ctx, &name, shown, &mut unread)) {
             launchers.push(Launcher {
                 running: take(&|it| it.unit().as_ref() == Some(&name)),
                 is_restarted_by_apt: super::needrestart::restarts(&name),
@@ -253,12 +253,13 @@ fn unit_names(in_use: Vec<String>) -> BTreeSet<String> {
 }
 
 /// A unit, if it starts etcd, or is masked.
-fn unit(ctx: &Ctx, name: &str, shown: &str) -> Option<Launcher> {
+fn unit(ctx: &Ctx, name: &str, shown: &str, unread: &mut Vec<quorate_host::Unread>) -> Option<Launcher> {
     let service = format!("{name}.service");
     let properties: BTreeMap<&str, &str> = shown.lines().filter_map(|line| line.split_once('=')).collect();
     // an alias has the ID of the real unit
     properties.get("Id").filter(|id| **id == service)?;
     let settings = StartSettings::of(ctx, &dict! {"runtime" => Runtime::Systemd.name()}, name);
+    unread.extend(settings.unread.iter().cloned());
     let (commands, variables) = (&settings.commands, &settings.variables);
     let starts_etcd = |words: &Vec<String>| {
         let at = words.iter().position(|word| is_server(word));

@@ -21,6 +21,7 @@ use quorate_host::member::{
 };
 use quorate_host::question::Depth;
 use quorate_host::surroundings::{Hindrance, Refusal};
+use quorate_host::{Reading, Unread};
 use quorate_module::Ctx;
 use quorate_pki::cert::Certificate;
 use quorate_pki::times::now;
@@ -107,16 +108,21 @@ impl Presence {
         all
     }
 
-    /// `None` if this user cannot read the data, which is then neither missing nor damaged.
-    pub(crate) fn report(&self, ctx: &Ctx, depth: Depth) -> Option<MemberReport> {
-        let (has_log, member) = (self.has_log?, self.data.join("member"));
+    /// It is unknown if this user cannot read the data, which is then neither missing nor damaged.
+    pub(crate) fn report(&self, ctx: &Ctx, depth: Depth) -> Reading<MemberReport> {
         // The etcd of another user may be this member, with its data elsewhere.
-        if self.holders.is_none() && !has_log {
-            return None;
-        }
+        let Some(has_log) = self.has_log.filter(|has_log| *has_log || self.holders.is_some()) else {
+            return Reading::unavailable("its data cannot be read without root");
+        };
 
         let running = self.holders.iter().flatten().copied().find(|pid| process_status(*pid).is_some());
         let settings = StartSettings::beside(ctx, &self.process, &self.unit, running);
+        // Such settings would look harmless, and a log in `wal-dir` would look lost.
+        if let Some(why) = settings.unread.iter().find(|why| matches!(why, Unread::Unfinished(_))) {
+            return Reading::Unknown(why.clone());
+        }
+
+        let member = self.data.join("member");
         let statuses: Vec<(bool, Option<i64>)> =
             self.holders.iter().flatten().filter_map(|pid| process_status(*pid)).collect();
         let last_error =
@@ -147,7 +153,7 @@ impl Presence {
         let lacks_unit = is_unit
             && (shared::is_shared(ctx, &self.unit)
                 || !self.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
-        Some(MemberReport {
+        Reading::Seen(MemberReport {
             oddities: self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit),
             // plain processes may share a machine
             machine: machine() + plain::prefix(&self.process),

@@ -1,11 +1,12 @@
 //! Reads processes, small files and the output of programs.
 
-use quorate_host::Reading;
 use quorate_host::excerpt::printable;
 use quorate_host::surroundings::Program;
+use quorate_host::{Reading, Unread};
 use quorate_module::Ctx;
 use quorate_system::process::Output;
 use quorate_system::sandbox::Identity;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -45,11 +46,31 @@ fn run(ctx: &Ctx, words: &[&str]) -> Reading<Output> {
     Reading::unfinished(format!("{} has not answered within {} s", words[0], TRIES[1].as_secs()))
 }
 
-/// The text of a regular file of at most 1 MiB; empty if there is none.
+/// The content of a regular file of at most 1 MiB. A larger one has no settings, and counts as absent.
+pub(super) fn content(path: impl AsRef<Path>) -> Reading<Vec<u8>> {
+    let path = path.as_ref();
+    let is_small = std::fs::metadata(path).map(|file| file.is_file() && file.len() <= 1 << 20);
+    let error = match is_small.and_then(|is_small| is_small.then(|| std::fs::read(path)).transpose()) {
+        Ok(bytes) => return Ok(bytes).into(),
+        Err(error) => error,
+    };
+
+    let why = format!("{} cannot be read: {error}", path.display());
+    match error.kind() {
+        ErrorKind::NotFound | ErrorKind::NotADirectory | ErrorKind::InvalidFilename => Reading::Absent,
+        ErrorKind::PermissionDenied => Reading::unavailable(why),
+        _ => Reading::unfinished(why),
+    }
+}
+
+/// The text of a file from which something is concluded; empty if there is none.
+pub(super) fn known_text(path: impl AsRef<Path>) -> Result<String, Unread> {
+    Ok(String::from_utf8_lossy(&content(path).known()?.unwrap_or_default()).into_owned())
+}
+
+/// The same for the kernel's files, which vanish with their processes, and for a search among many files.
 pub(super) fn text(path: impl AsRef<Path>) -> String {
-    let is_small = std::fs::metadata(&path).is_ok_and(|file| file.is_file() && file.len() <= 1 << 20);
-    let bytes = is_small.then(|| std::fs::read(&path).ok()).flatten().unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
+    known_text(path).unwrap_or_default()
 }
 
 /// The paths in a directory, sorted.
@@ -153,5 +174,17 @@ impl Process {
     pub(super) fn started_exactly(self) -> Option<f64> {
         let uptime: f64 = text("/proc/uptime").split(' ').next()?.parse().ok()?;
         Some(now() - uptime + self.ticks()? as f64 / 100.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_that_cannot_be_read_is_not_an_empty_one() {
+        assert_eq!(content("/proc/self/none"), Reading::Absent);
+        // its first page is not mapped
+        assert!(matches!(known_text("/proc/self/mem"), Err(Unread::Unfinished(_))));
     }
 }

@@ -10,11 +10,11 @@
 pub(crate) mod twin;
 mod unit;
 
-use super::shared::unit_properties;
+use super::process::content;
 use crate::modules::etcd_service::container::ContainerSpec;
 use crate::modules::etcd_service::manifest::Manifest;
 use crate::modules::etcd_service::plain;
-use quorate_host::Runtime;
+use quorate_host::{Runtime, Unread};
 use quorate_module::Ctx;
 use quorate_settings::{Paths, Settings, Start, flags, is_server, readable_part, variable};
 use quorate_value::{Dict, Value, str_of};
@@ -74,6 +74,8 @@ pub(crate) struct StartSettings {
     /// The files that have its flags and variables, or may get them.
     pub(crate) sources: Vec<String>,
     pub(crate) is_manifest: bool,
+    /// Why settings may be missing here.
+    pub(super) unread: Vec<Unread>,
     /// What systemd makes of a unit. Only [`Self::exactly`] keeps it.
     pub(crate) asked: Asked,
     /// The lines of a unit that have no settings of etcd.
@@ -111,8 +113,9 @@ impl StartSettings {
         version: Option<UnitVersion>,
         texts: &BTreeMap<String, String>,
     ) -> Self {
-        let bytes =
-            |path: &str| texts.get(path).map(|text| text.clone().into_bytes()).or_else(|| bytes(path));
+        let bytes = |path: &str| {
+            texts.get(path).map(|text| text.clone().into_bytes()).or_else(|| content(path).into_seen())
+        };
         let read = |path: &str| bytes(path).map(|bytes| as_text(&bytes));
         let name = process.get("name").map(str_of).unwrap_or_default();
         let mut settings = Self { is_manifest: process.contains_key("manifest"), ..Self::default() };
@@ -127,7 +130,9 @@ impl StartSettings {
         } else if !plain::prefix(process).is_empty() {
             settings.commands.push((plain::command_line(&name).to_vec(), "its command line".to_owned()));
         } else if Runtime::of(process) == Some(Runtime::Systemd) {
-            let properties = unit_properties(ctx, unit, &UNIT_PROPERTIES).unwrap_or_default();
+            let properties = super::shared::shown(ctx, unit, &UNIT_PROPERTIES);
+            settings.unread.extend(properties.unread().cloned());
+            let properties = properties.into_seen().unwrap_or_default();
             let shown = Shown(&properties);
             settings.sources = shown.files(unit, version.unwrap_or(UnitVersion::Written));
             let lines: Vec<Line> = settings
@@ -160,6 +165,15 @@ impl StartSettings {
             settings.add_unit(shown, unit, read);
         }
         settings.resolve(running, bytes);
+
+        let files = settings
+            .sources
+            .iter()
+            .cloned()
+            .chain(settings.path("config-file"))
+            .chain(settings.certificates());
+        let unread: Vec<Unread> = files.filter_map(|path| content(path).known().err()).collect();
+        settings.unread.extend(unread);
         settings
     }
 
@@ -441,13 +455,7 @@ impl StartSettings {
     }
 }
 
-/// The content of a small file.
-fn bytes(path: &str) -> Option<Vec<u8>> {
-    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() < 1 << 20)?;
-    std::fs::read(path).ok()
-}
-
-/// Its text, without the marks that editors of other systems add.
+/// The text of a file, without the marks that editors of other systems add.
 fn as_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).replace("\r\n", "\n").trim_start_matches('\u{feff}').to_owned()
 }

@@ -5,6 +5,7 @@
 
 use super::Process;
 use super::installation::is_member;
+use quorate_host::Reading;
 use quorate_module::Ctx;
 
 /// Services that start programs for others at any time.
@@ -16,14 +17,18 @@ const HELPERS: &str = "sh bash dash sleep timeout flock etcdctl curl cat tee gre
 
 /// Properties of a unit, as `systemctl show` prints them.
 pub(crate) fn unit_properties(ctx: &Ctx, unit: &str, properties: &[&str]) -> Option<String> {
-    if let Some(lines) = quorate_system::bus::properties(unit, properties) {
-        return Some(lines);
+    shown(ctx, unit, properties).into_seen()
+}
+
+/// The same as a reading.
+pub(super) fn shown(ctx: &Ctx, unit: &str, properties: &[&str]) -> Reading<String> {
+    match quorate_system::bus::properties(unit, properties) {
+        Some(lines) => Reading::Seen(lines),
+        None => super::answer(
+            ctx,
+            &["systemctl", "show", &format!("--property={}", properties.join(",")), "--", unit],
+        ),
     }
-    let systemctl = ctx.which("systemctl")?;
-    let properties = format!("--property={}", properties.join(","));
-    let words = [systemctl.as_str(), "show", properties.as_str(), "--", unit];
-    let output = ctx.run(&ctx.command(words).env("LC_ALL", "C")).ok()?;
-    output.ok().then(|| output.stdout_text())
 }
 
 /// Whether a unit has the name of such a service.

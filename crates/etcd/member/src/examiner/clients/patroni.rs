@@ -2,6 +2,7 @@
 
 use super::{is_ours, service};
 use crate::examiner::network::{LISTENING, sockets};
+use crate::examiner::process::known_text;
 use crate::examiner::{Process, entries, now, output, text};
 use quorate_host::Unread;
 use quorate_host::clients::{Patroni, Postgres, Secret};
@@ -90,7 +91,10 @@ fn variables(process: Process) -> Secret {
 fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>) -> Result<Patroni, Unread> {
     let is_part = |path: &PathBuf| path.extension().is_some_and(|end| end == "yml" || end == "yaml");
     let files = [PathBuf::from(config)].into_iter().chain(entries(config).into_iter().filter(is_part));
-    let texts: Vec<Secret> = files.filter(|path| path.is_file()).map(|path| text(path).into()).collect();
+    let texts: Vec<Secret> = files
+        .filter(|path| path.is_file())
+        .map(|path| known_text(path).map(Secret::from))
+        .collect::<Result<_, _>>()?;
     let beside =
         programs.map(|folder| folder.join("patronictl")).filter(|it| it.is_absolute() && is_executable(it));
     let patronictl = beside.map(|path| path.display().to_string()).or_else(|| ctx.which("patronictl"));

@@ -1,6 +1,7 @@
 //! Finds each vip-manager of a host, with the flags, the variables and the file that it has.
 
 use super::{is_ours, service};
+use crate::examiner::process::known_text;
 use crate::examiner::settings::StartSettings;
 use crate::examiner::{Process, file_name, output, text};
 use quorate_host::clients::VipManager;
@@ -59,7 +60,7 @@ fn describe(ctx: &Ctx, unit: &str, process: Option<Process>) -> Result<VipManage
     let config = config.unwrap_or_default();
     Ok(VipManager {
         is_ours: is_ours(&config),
-        text: text(&config).into(),
+        text: known_text(&config)?.into(),
         words: words.join("\n").into(),
         environment: variables.join("\n").into(),
         service: service::describe(ctx, unit, &config)?,
