@@ -41,12 +41,6 @@ pub(crate) enum Cause {
         needed: String,
     },
     Unreadable(String),
-    NoCompactionMode(String),
-    WrongType {
-        setting: String,
-        file: String,
-        is_text: bool,
-    },
     RefusedSettings {
         names: Vec<String>,
         is_in_file: bool,
@@ -327,10 +321,7 @@ impl Cause {
             Self::Masked { .. } => "masked",
             Self::NotExecutable(_) | Self::NoProgram(_) => "program",
             Self::CannotJoin { .. } | Self::OtherRelease { .. } => "release",
-            Self::Unreadable(_)
-            | Self::NoCompactionMode(_)
-            | Self::WrongType { .. }
-            | Self::RefusedSettings { is_in_file: true, .. } => "configuration",
+            Self::Unreadable(_) | Self::RefusedSettings { is_in_file: true, .. } => "configuration",
             Self::RefusedSettings { .. } | Self::FlagsAndVariables { .. } => "flag",
             Self::Timing { .. } => "timing",
             Self::StartTimeout { .. } => "start-timeout",

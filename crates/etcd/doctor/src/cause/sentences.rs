@@ -37,15 +37,6 @@ impl fmt::Display for Cause {
                 say!("{program} is etcd {installed}, which does not start with this data of {needed}")
             }
             Self::Unreadable(path) => say!("{path} cannot be read as its configuration"),
-            Self::NoCompactionMode(path) => {
-                say!("{path} has auto-compaction-retention without auto-compaction-mode")
-            }
-            Self::WrongType { setting, file, is_text: true } => {
-                say!("{setting} in {file} has to be one text in quotes")
-            }
-            Self::WrongType { setting, file, .. } => {
-                say!("{setting} in {file} has to be a number or a boolean, without quotes")
-            }
             Self::RefusedSettings { names, .. } if names.is_empty() => say!("it refuses its settings"),
             Self::RefusedSettings { names, .. } => say!("it refuses the setting {}", names.join(", ")),
             Self::FlagsAndVariables { names } => match &names[..] {

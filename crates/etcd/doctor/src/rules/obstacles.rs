@@ -65,12 +65,11 @@ impl Obstacle {
 type Rule = fn(&Cluster, &Member) -> Option<Obstacle>;
 
 /// In the order in which a start meets them.
-pub(super) const RULES: [Rule; 19] = [
+pub(super) const RULES: [Rule; 18] = [
     unmounted,
     masked,
     program,
     configuration,
-    refused_in_file,
     conflict,
     timing,
     other_directory,
@@ -150,31 +149,6 @@ fn configuration(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     }
     let purpose = "correct the file, or put it back; to find it and its copies";
     Some(obstacle.or_look(purpose, Look::Listing(path.rsplit_once('/').map_or(".", |it| it.0).to_owned())))
-}
-
-/// A configuration file that is valid YAML, but has a value of the wrong type, or lacks one.
-fn refused_in_file(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
-    let (setup, error) = (&member.setup, &member.last_error().filter(|_| cluster.is_down(member))?.text);
-    let path = &setup.configuration.as_ref()?.path;
-    if error.contains("unsupported compaction mode") && setup.lacks_compaction_mode() {
-        let cause = Cause::NoCompactionMode(path.clone());
-        return Some(Obstacle::new(cause).fixed_by(setup.set("auto-compaction-mode", Some("periodic"))));
-    }
-    let (field, kind) = error.split_once("into Go struct field ")?.1.split_once(" of type ")?;
-    let name = field.rsplit('.').next().filter(|_| !is_edited_since_error(member))?;
-    let is_plain = |value: &&str| ["true", "false"].contains(value) || value.parse::<u64>().is_ok();
-    let is_text = kind.starts_with("string");
-    let value = setup.next(name).filter(|value| is_text || is_plain(value));
-    // the error does not name the section of a setting
-    let is_at_top = !field.contains("security") && !field.contains("Security");
-    let fix = value.filter(|_| is_at_top).and_then(|value| setup.set(name, Some(value)));
-    let obstacle = Obstacle::new(Cause::WrongType { setting: name.to_owned(), file: path.clone(), is_text });
-    Some(
-        obstacle.fixed_by(fix).or_look(
-            "correct it; to find its line",
-            Look::Line { text: name.to_owned(), file: path.clone() },
-        ),
-    )
 }
 
 /// Whether its settings, certificates or program may have changed since it has ended with an error.

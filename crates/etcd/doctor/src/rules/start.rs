@@ -23,17 +23,13 @@ fn start_of_status<'a>(cluster: &'a Cluster, host: &'a str) -> Option<&'a Advice
 
 /// The operation with which `status` cures what is also this obstacle.
 fn cure_of_status<'a>(cluster: &'a Cluster, member: &Member, cause: &Cause) -> Option<&'a Advice> {
-    use Cause::{
-        FlagsAndVariables, ForeignAddress, MissingFile, NoCompactionMode, NotListening, RefusedSettings,
-    };
+    use Cause::{FlagsAndVariables, ForeignAddress, MissingFile, NotListening, RefusedSettings};
     let is_same = |known: &Planned| match (&*known.reason, cause) {
         (Reason::Hazard { hazard, .. }, Cause::Hazard(own)) => discriminant(hazard) == discriminant(own),
         // `sync` writes the inventory's settings over those that a start would fail on
         (Reason::Due(Due::Outdated(_)), _) => matches!(
             cause,
             Cause::Unreadable(_)
-                | NoCompactionMode(_)
-                | Cause::WrongType { .. }
                 | RefusedSettings { .. }
                 | FlagsAndVariables { .. }
                 | Cause::Timing { .. }

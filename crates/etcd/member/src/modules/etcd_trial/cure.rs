@@ -110,6 +110,8 @@ fn candidates(
         let is_essential = ESSENTIAL.iter().any(|part| name.contains(part)) && !(is_unknown && is_named);
         let changes = [
             is_renamed.then(|| renamed.clone()),
+            // it is written again, with the type that etcd expects
+            (is_named && words.contains("unmarshal")).then(|| vec![(name.clone(), Some(value.clone()))]),
             earlier.map(|earlier| vec![(name.clone(), Some(earlier.clone()))]),
             (!is_essential && !is_renamed).then(|| vec![(name.clone(), None)]),
         ];
@@ -120,6 +122,10 @@ fn candidates(
         lost.filter(|(name, _)| !settings.contains_key(name) && words.contains(name.as_str()))
     {
         all.push((vec![(name, Some(value))], true));
+    }
+    // Unlike the flag, the key has no default.
+    if words.contains("compaction mode") && !settings.contains_key("auto-compaction-mode") {
+        all.insert(0, (vec![("auto-compaction-mode".to_owned(), Some("periodic".to_owned()))], true));
     }
     all.sort_by_key(|(_, is_named)| !is_named);
     all
