@@ -5,6 +5,7 @@
 //! Not here: whose a snapshot is, and which ones are copied and deleted (`quorate_store`).
 
 mod archives;
+mod arrival;
 pub mod hosts;
 pub mod identity;
 pub mod policy;
@@ -16,6 +17,7 @@ use super::inventory::unless_off;
 use crate::context::cluster::{Cluster, EtcdContext, flag, text, value};
 use crate::lock;
 use crate::reach::ClusterConnections;
+use arrival::Arrival;
 use futures::future::join_all;
 use identity::Record;
 use quorate_etcd::{Endpoint, Observation, SpecMember};
@@ -256,14 +258,20 @@ impl Backups {
     pub async fn fetch(&self, place: &str, name: &str) -> Result<PathBuf, String> {
         let (to, failed) = (self.folder.join("fetched"), |error: std::io::Error| error.to_string());
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&to).map_err(failed)?;
+
+        let arrival = Arrival::begin(&to, name).map_err(failed)?;
+        self.fetch_into(place, name, arrival.folder()).await?;
+        arrival.finish(&to).map(|()| to.join(name)).map_err(failed)
+    }
+
+    async fn fetch_into(&self, place: &str, name: &str, to: &Path) -> Result<(), String> {
         // only root can read what a timer has saved
         let member =
             place.split_once(":/").filter(|(host, _)| name.ends_with(".age") && self.context.has_host(host));
         let Some((host, folder)) = member else {
             let fetched = tokio::task::block_in_place(|| location(&self.scope(), place).fetch(name, &to));
-            return fetched.map(|()| to.join(name)).map_err(failed);
+            return fetched.map_err(|error| error.to_string());
         };
-        self.fetch_file(host, folder, name, &to).await?;
         // a snapshot can be restored without these, and the preview names what it lacks
         self.fetch_file(host, folder, &format!("{name}.json"), &to).await.ok();
         let archives: Vec<String> =
@@ -271,7 +279,7 @@ impl Backups {
         for archive in archives {
             self.fetch_file(host, folder, &archive, &to).await.ok();
         }
-        Ok(to.join(name))
+        self.fetch_file(host, folder, name, to).await
     }
 
     async fn fetch_file(&self, host: &str, folder: &str, name: &str, to: &Path) -> Result<(), String> {

@@ -8,7 +8,7 @@ use quorate_run::Run;
 use quorate_run::task::TaskFailure;
 use std::time::{Duration, Instant};
 
-const REPORT_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The result of a transfer, of which `bytes` returns those that are done, and all. An interrupted one is dropped, so it has
