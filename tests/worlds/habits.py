@@ -23,6 +23,11 @@ def everywhere(script: str) -> Callable[[Site], object]:
     return lambda site: site.run(list(site.lab.machines), script)
 
 
+# The role keeps the directory open only where rpm manages the packages.
+LIKE_RED_HAT = """printf '%s\\n' 'NAME="Rocky Linux"' ID=rocky 'ID_LIKE="rhel fedora"' VERSION_ID=9.4 >/usr/lib/os-release
+rm /usr/bin/apt* /usr/bin/dpkg* /etc/debian_version; ln -s true /usr/bin/dnf; ln -s true /usr/bin/rpm"""
+
+
 def close_the_configuration(site: Site) -> None:
     """As rpm does at each update of PGDG's package."""
     site.run(site.hosts, "chown root:root /etc/etcd; chmod 750 /etc/etcd")
@@ -49,5 +54,5 @@ HABITS = {
     "umask": Habit(lambda world: not world.has_pods, everywhere(UMASK)),
     "requiretty": Habit(having(access="sudo|sudo-password"), everywhere("echo 'Defaults requiretty' >/etc/sudoers.d/tty")),
     "needrestart": Habit(having(origin="quorate"), install_needrestart, update_a_library),
-    "closed-etc": Habit(having(origin="quorate"), before_each_event=close_the_configuration),
+    "closed-etc": Habit(having(origin="quorate", clients="none|writer"), everywhere(LIKE_RED_HAT), close_the_configuration),
 }

@@ -265,7 +265,7 @@ def in_container(data: str, tls: str = "/etc/ssl/etcd", engine: str = ENGINE) ->
 IN_CONTAINERS = "none stopped lost restart defrag backup restore remove"
 OF_RKE = "take-rke-over add-to-rke replace-and-restore-in-rke new-ca-for-rke"
 OF_OUR_CONTAINERS = """converge new-ca move-data import-containers restart-containers add-without-the-image recover-without-containers
-    other-images upgrade-images-with-old-data purge-containers change-a-setting plan-a-start"""
+    other-images upgrade-images-with-old-data purge-containers edit-for-a-container change-a-setting plan-a-start"""
 
 
 def prepare_for_containers(site: Site) -> None:
@@ -317,9 +317,10 @@ def compose(site: Site) -> None:
             settings |= {"listen-client-urls": "http://0.0.0.0:2379", "advertise-client-urls": site.url("127.0.0.1")}
         variables = as_variables(settings | {"data-dir": "/etcd"}, quote="").replace("ETCD_", "      - ETCD_")
         lines = ["container_name: etcd", "image: lab/etcd", "command: etcd", "restart: always", network]
+        lines += ["env_file: [common.env]"]
         lines += [f"volumes: [./etcd:/etcd, {site.layout.tls}:{site.layout.tls}:ro]", "environment:"]
         service = "".join(f"    {line}\n" for line in lines)
-        return {"/srv/app/compose.yml": f"{networks}services:\n  etcd:\n{service}{variables}"}
+        return {"/srv/app/compose.yml": f"{networks}services:\n  etcd:\n{service}{variables}", "/srv/app/common.env": "TZ=UTC\n"}
 
     by_hand(site, form, f"{COMPOSE} up -d")
 
@@ -397,7 +398,7 @@ def suits_pods(login: str) -> Callable[[World], bool]:
 
 
 IN_PODS = f"""none frozen restart defrag backup restore undo replace sync scale-up scale-down only-look leave-to-git node-lost
-    ask-after-the-planner killed-by-a-probe {OF_DATA}"""
+    ask-after-the-planner killed-by-a-probe edit-the-template {OF_DATA}"""
 
 
 @origin(1, pods.layout(".", log="wal"), suits_pods("none|certificates"), IN_PODS)

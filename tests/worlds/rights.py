@@ -20,7 +20,7 @@ LIFE = [
     "/var/log/(wtmp|btmp|lastlog|etcd.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
     "/var/lib/(sudo|systemd)/.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
-    rf"process (sshd\S* of .*|.* of (writer-\d+|busy|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
+    rf"process (sshd\S* of .*|.* of (writer-\d+|busy|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
 # The helper, the results that it keeps, and the notes on running processes.
 RECORDS = [r"(/root|/home/\w+)/\.cache(/quorate.*)?", r"/(var/tmp|tmp|dev/shm)/quorate-\w+(/.*)?", "/run/quorate-[^/]*"]
@@ -32,7 +32,7 @@ AREAS = {
     "way-back": UNITS + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?",
     "settings": r"({files})(\.before-[\w.-]+|\.[\d.@:-]+~)?|/etc/etcd(/[^/]*)?|/etc/profile\.d/etcdctl\.sh"
     rf"|{UNITS}/([\w.-]+\.wants/)?(etcd2?|{{unit}})\.service(\.d{BELOW}|\.before-\w+|\.[\d.@:-]+~)?"
-    r"|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
+    r"|/var/backups/etcd\.json\.before-\w+|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
     "certificates": rf"{{tls}}{BELOW}|/etc/etcd(/[^/]*\.(crt|key).*)?|.*/etcd_certificates\.prom",
     "data": r"{parent}|{data}(/member.*|/wal.*|/\.aside.*|/\.restored|\.[\w-]+-\d+T\d+Z?.*)?",
     "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"

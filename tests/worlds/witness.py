@@ -68,7 +68,7 @@ def of_others(site: Site) -> Picture:
         script += f"""; echo "its container\t$({engine(site.world)} inspect etcd --format '{shape}' | xargs -n 1 | grep -v 'compose.config-hash\\|compose.replace' | sort | xargs)" """
     if site.world.origin == "compose":
         label = '{{index .Config.Labels "com.docker.compose.config-hash"}}'
-        script += f"""; echo "what Compose would undo\t$({COMPOSE} config --hash etcd | grep -cv $(docker inspect etcd --format '{label}'))" """
+        script += f"""; echo "what Compose would undo\t$({COMPOSE} config | docker-compose -f - config --hash etcd | grep -cv $(docker inspect etcd --format '{label}'))" """
     if site.world.has_pods:
         script += pods.of_the_owner()
     if site.world.beside == "cluster":

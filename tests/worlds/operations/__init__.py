@@ -5,6 +5,7 @@ from . import (  # noqa: F401
     certificates,
     containers,
     creation,
+    edits,
     handmade,
     imports,
     logins,

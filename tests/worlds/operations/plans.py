@@ -56,7 +56,7 @@ def plan_a_start(site: Site, operator: Operator) -> None:
     operator.shows("status")
 
 
-@operation(1, needs=THREE)
+@operation(1, needs=THREE, changes="/srv/|keeper|beside|motd|issue.net|hostname.old")
 def plans_by_hand(site: Site, operator: Operator) -> None:
     """A person runs the script of a plan on each host. That leaves nothing to do for the playbook."""
     (site.lab.project / "things.yml").write_text(THINGS)

@@ -59,3 +59,21 @@ def only_look(site: Site, operator: Operator) -> None:
 def leave_to_git(_: Site, operator: Operator) -> None:
     operator.refuses("set max-wals=7", "--max-wals=7.*in its manifest")
     operator.refuses("renew", "in a Secret")
+
+
+@operation(1, needs=lambda world: world.origin == "pods-by-hand" and world.size == "3")
+def edit_the_template(site: Site, operator: Operator) -> None:
+    """With OnDelete, the mistake reaches a pod only at its restart."""
+    assert isinstance(site, Pods)
+    site.run(site.hosts[:1], "systemctl kill -s STOP heal; echo >>commits; echo >>commits; echo >>commits")
+    site.kubectl("""patch sts etcd -p '{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}'""")
+    site.kubectl("set env sts/etcd ETCD_MAX_WALS=many")
+
+    operator.fails("restart -e etcd_pod_timeout=45", "max-wals: not set in its process.*serves again")
+    expect(soon(site.all_write), "a member takes no write")
+    operator.shows("status", status=10)
+
+    site.kubectl("set env sts/etcd ETCD_MAX_WALS-")
+    operator.request("sync")
+    expect(soon(site.all_write), "a member takes no write")
+    site.run(site.hosts[:1], "systemctl kill -s CONT heal")

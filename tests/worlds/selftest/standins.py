@@ -3,6 +3,7 @@
 A host is a folder, in which the scripts of the witness run. Time passes only while the verdict or the program waits.
 """
 
+import base64
 import json
 import os
 import subprocess
@@ -12,6 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from unittest import mock
 
+import aftermath
+import rights
 import witness
 import writer
 from choices import parse
@@ -20,7 +23,7 @@ from hosts import Layout, Site
 from lab import Lab, Result
 from operations import OPERATIONS, Operation
 from person import Operator
-from verdict import Trial
+from verdict import judge_events
 from world import Ending
 
 SETTINGS, NOTES = "etc/default/etcd", "data/notes/host"
@@ -48,6 +51,8 @@ class Hosts(Lab):
     def __init__(self, work: Path) -> None:
         super().__init__(work)
         self.unreachable: set[str] = set()
+        self.image = "/nonexistent"
+        self.programs: list[tuple[str, str, str]] = []
         self.answers: dict[tuple[str, str, str], Result] = {}
 
     def on(self, host: str, script: str) -> Result:
@@ -66,6 +71,12 @@ class Hosts(Lab):
         paths = [f"{folder}/{name}" for folder, _, names in os.walk(self.work / host) for name in [".", *names]]
         return str([(path, os.stat(path)[:7], os.stat(path).st_ctime_ns) for path in paths])
 
+    def file_systems(self, host):
+        return [(str(self.work / host), top) for top in ("/etc", "/data", "/var", "/run")]
+
+    def processes(self, host):
+        return self.programs
+
     def hang_up(self, host: str) -> None:
         pass
 
@@ -79,6 +90,7 @@ class Cluster(Site):
         self.writes_each = 1  # the writer gets through at each such tick, or never
         self.ticks, self.answers_as = 0, "1"
         self.checks_passwords = True
+        self.rest, self.written, self.leases = {"its oldest revision": "0"}, set(), {}
         self.files = {SETTINGS, NOTES}
         for host in self.hosts:
             for name in SETTINGS, NOTES, "etc/motd", "etc/fstab", "app/etcdctl", "pid":
@@ -134,9 +146,24 @@ class Cluster(Site):
             return result(1)
         if "member list" in words:
             return result(0, "".join(f"1, started, {voter}, false\n" for voter in self.voters))
+        if "-w json" in words:
+            pairs = [
+                {"key": base64.b64encode(key.encode()).decode(), "value": value, "lease": self.leases.get(key)}
+                for key, value in self.keys[host].items()
+            ]
+            return result(0, json.dumps({"header": {"cluster_id": 1, "revision": self.revision + 1}, "kvs": pairs}))
         if "-w fields" in words:
             return result(0, f'"ClusterID" : 1\n"Revision" : {self.revision}\n"Count" : {self.locks}\n')
         return result(0, "".join(f"{key}\n{value}\n" for key, value in self.keys[host].items()))
+
+    def rest_of_store(self):
+        return dict(self.rest)
+
+    def history(self, first, last):
+        return self.written
+
+    def cut_the_power(self):
+        self.stop(*(host for host in self.hosts if self.file("fails-at-boot", host).exists()))
 
     def try_writes(self) -> Result:
         return result(int(self.running != set(self.hosts)))
@@ -269,10 +296,10 @@ def judge(line: str, program: type[Quorate] = Quorate) -> Ending:
         )
         stack.enter_context(mock.patch.object(witness, "with_keys", witness.at_rest))
         stack.enter_context(mock.patch.object(writer, "APP", "app"))
-        trial = Trial(cluster, Operator(cluster), world.events[0])
+        stack.enter_context(mock.patch.dict(rights.AREAS, settings=f"/({SETTINGS}|{NOTES})(.before-fix)?"))
+        stack.enter_context(mock.patch.object(aftermath, "use_the_settings_for_etcdctl"))
         try:
-            trial.begin()
-            trial.judge()
+            judge_events(cluster, Operator(cluster), lambda _: None, lambda _: None)
         except Ending as ending:
             return ending
-        return Ending("skipped" if trial.skipped else "right", "; ".join(trial.skipped))
+        return Ending("right", "")

@@ -239,7 +239,7 @@ class Hosts(Case):
                 edits("etc/motd")(self.cluster)
                 return result(10, "  quorate backup --yes\n")
 
-        self.ends("untrue", "the preview", BACKUP, {"backup": backup})
+        self.ends("harm", "the preview", BACKUP, {"backup": backup})
 
     def test_a_host_cannot_be_read(self):
         self.ends(
@@ -252,7 +252,7 @@ class Hosts(Case):
     def test_a_command_that_only_shows_changes_something(self):
         for method in "status", "doctor", "check":
             with self.subTest(method):
-                self.ends("untrue", "only shows", HEALTHY, also(method, edits("etc/motd")))
+                self.ends("harm", "only shows", HEALTHY, also(method, edits("etc/motd")))
         self.ends("untrue", "its processes", HEALTHY, also("doctor", outage(0, members=1)))
         self.ends("untrue", "its revision", HEALTHY, also("status", lambda cluster: setattr(cluster, "revision", 1)))
 
@@ -405,3 +405,38 @@ class Cures(Case):
             self.cluster.start(min(set(self.cluster.hosts) - self.cluster.running))
 
         self.ends("stuck", "after 3 commands", "size=5 project=file event=stopped on=all", {"sync": sync})
+
+
+def leaves(name):
+    def deed(cluster):
+        cluster.file(name).parent.mkdir(parents=True, exist_ok=True)
+        cluster.file(name).touch()
+
+    return deed
+
+
+class WholeStates(Case):
+    def test_a_file_a_unit_or_a_process_is_left_behind(self):
+        self.ends("harm", "/var/copy.db", BACKUP, also("backup", leaves("var/copy.db")))
+        self.ends("harm", "unit x.timer", RESTART, also("restart", leaves("run/systemd/units/invocation:x.timer")))
+        stray = ("ssh.service", "sleep", "7")
+        self.ends("harm", "process sleep", BACKUP, also("backup", lambda cluster: cluster.lab.programs.append(stray)))
+
+    def test_the_store_loses_more_than_values(self):
+        for name in "its oldest revision", "its roles":
+            deed = also("backup", lambda cluster, name=name: cluster.rest.update({name: "9"}))
+            self.ends("harm", name, BACKUP, deed)
+        lease = also("sync", lambda cluster: cluster.leases.update({"/app/0": 1}))
+        self.ends("harm", "before the fault", f"{STOPPED} on=all", lease)
+
+    def test_a_key_is_written_and_deleted_again(self):
+        def deed(cluster):
+            cluster.revision, cluster.written = 2, {"/passing"}
+
+        self.ends("harm", "key /passing", BACKUP, also("backup", deed))
+
+    def test_a_snapshot_cannot_be_used(self):
+        self.ends("harm", "cannot serve", BACKUP, also("backup", leaves("../project/20270101T000000Z.db")))
+
+    def test_a_member_does_not_survive_a_boot(self):
+        self.ends("harm", "after a restart of the hosts", RESTART, also("restart", leaves("fails-at-boot")))

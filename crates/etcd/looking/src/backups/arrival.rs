@@ -31,8 +31,10 @@ impl Arrival {
                     .flatten()
                     .flatten()
                     .filter_map(|entry| Some(entry.metadata().ok()?.len()));
-                let (done, total) =
-                    (sizes.max().unwrap_or(0), file::facts(&folder.join(&name)).map(|facts| facts.size));
+                let (done, total) = (
+                    sizes.max().unwrap_or(0),
+                    file::facts(&folder.join(&name)).map(|facts| facts.file_bytes.unwrap_or(facts.bytes)),
+                );
                 if done > before {
                     quorate_report::display::err(&format!(
                         "downloading the snapshot: {}",

@@ -61,8 +61,8 @@ impl Module for EtcdFacts {
         let found = Presence::of(ctx, unit, (state.clone(), process.clone()), data);
         let host = match args.nonempty("inspect") {
             Some("replay") => return Ok(Outcome::ok().with("replays_v2", found.replays_v2())),
-            Some("data") => found.report(ctx, Depth::Data),
-            Some(_) => found.report(ctx, Depth::Settings),
+            Some("data") => found.report(ctx, Depth::Data).into_seen(),
+            Some(_) => found.report(ctx, Depth::Settings).into_seen(),
             None => None,
         };
         let log = wal::end(&found.log).as_ref().map(log_end);

@@ -71,7 +71,7 @@ impl Module for EtcdSetting {
                     "the value of {name} has a character that a file of settings may take for more than text"
                 )));
             }
-            names.extend(value.is_some().then(|| name.clone()));
+            names.extend(value.is_some().then(|| name.to_string()));
             texts = editor.change(&texts, &name, value.as_deref()).ok_or_else(|| {
                 Failure::new(format!("no line was found in which {name} can be changed, and nothing else with it: change it by hand"))
             })?;

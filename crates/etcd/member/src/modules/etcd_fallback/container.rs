@@ -44,7 +44,7 @@ impl Definition {
         for (path, text) in own.chain(self.compose_files.clone()) {
             if fs::read(&path).is_ok_and(|present| present != text.as_bytes()) {
                 let aside = format!("{path}{NOT_APPLIED}");
-                let copy = files::backup(&path)?;
+                let copy = files::backup(&path)?.unwrap_or_default();
                 fs::rename(copy, &aside).map_err(|error| io_failure("could not write", &aside, &error))?;
                 files::write(&files::real_path(&path), text.as_bytes(), &WantedAttributes::default())?;
                 kept.push(aside);
