@@ -226,6 +226,7 @@ def pick(dice: random.Random, choices: Choices, count: int = 1) -> list[dict[str
 
 def candidates(dice: random.Random, origin: str) -> list[World]:
     worlds = (World(**parts, events=()) for parts in pick(dice, OF_WORLD | {"origin": {origin: 1}}, CANDIDATES))
+    worlds = (world if HABITS[world.habit].needs(world) else replace(world, habit="none") for world in worlds)
     return list(filter(can_be_built, worlds))
 
 

@@ -269,15 +269,15 @@ impl Backups {
         let member =
             place.split_once(":/").filter(|(host, _)| name.ends_with(".age") && self.context.has_host(host));
         let Some((host, folder)) = member else {
-            let fetched = tokio::task::block_in_place(|| location(&self.scope(), place).fetch(name, &to));
+            let fetched = tokio::task::block_in_place(|| location(&self.scope(), place).fetch(name, to));
             return fetched.map_err(|error| error.to_string());
         };
         // a snapshot can be restored without these, and the preview names what it lacks
-        self.fetch_file(host, folder, &format!("{name}.json"), &to).await.ok();
+        self.fetch_file(host, folder, &format!("{name}.json"), to).await.ok();
         let archives: Vec<String> =
             file::facts(&to.join(name)).unwrap_or_default().source.archives().map(str::to_owned).collect();
         for archive in archives {
-            self.fetch_file(host, folder, &archive, &to).await.ok();
+            self.fetch_file(host, folder, &archive, to).await.ok();
         }
         self.fetch_file(host, folder, name, to).await
     }
