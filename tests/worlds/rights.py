@@ -29,7 +29,7 @@ AREAS = {
     "lock": "key quorate/lock.*",
     "process": r"unit (etcd|{unit})\.service|process .* of (etcd|{unit})\.service .*|/run/etcd(/started)?"
     r"|process (etcd|conmon|containerd-shim|pause) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
-    "way-back": UNITS + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?",
+    "way-back": UNITS + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?|" + UNITS + r"\.control(/{unit}\.service.*)?",
     "settings": r"({files})(\.before-[\w.-]+|\.[\d.@:-]+~)?|/etc/etcd(/[^/]*)?|/etc/profile\.d/etcdctl\.sh"
     rf"|{UNITS}/([\w.-]+\.wants/)?(etcd2?|{{unit}})\.service(\.d{BELOW}|\.before-\w+|\.[\d.@:-]+~)?"
     r"|/var/backups/etcd\.json\.before-\w+|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",

@@ -35,6 +35,13 @@
   failed_when: false    # the cluster works with any leader
   when: etcd_do.launch.elects and not ansible_check_mode
 
+- name: Note what the member runs with
+  etcd_fallback:
+    state: noted
+    process: "{{ etcd_process }}"
+    data: "{{ etcd_data }}"
+  when: not etcd_foreign and etcd_conf_file.changed | default(true)
+
 # From now on, the data belongs to a cluster: if it is ever lost, the member must not bootstrap another one.
 - name: Set initial-cluster-state to existing
   ansible.builtin.lineinfile:

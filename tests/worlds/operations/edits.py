@@ -58,16 +58,16 @@ def slip(dice: random.Random, texts: dict[str, str]) -> tuple[str, str]:
 
 
 def serves_its_data(site: Site, host: str) -> bool:
-    """And its peers can reach it."""
+    """And it can be reached where the member list says."""
     has_data = site.ask("--dial-timeout=1s --command-timeout=1s get /app/0", host).stdout
-    return bool(has_data) and (len(site.hosts) == 1 or not site.try_on(host, f"curl -f {site.peer_url(host)}/version").returncode)
+    return bool(has_data and site.url(host).partition(":")[2] in site.ask("member list", host).stdout) and (len(site.hosts) == 1 or not site.try_on(host, f"curl -f {site.peer_url(host)}/version").returncode)
 
 
 def restart_by_hand(site: Site, host: str) -> None:
-    site.try_on(host, "set +e; rm -f /etc/systemd/system/$UNIT.service.d/zz-quorate*; stop; start")
+    site.try_on(host, "set +e; rm -f /etc/systemd/system/$UNIT.service.d/zz-quorate* -r /etc/systemd/system.control; systemctl stop $UNIT; start")
 
 
-@operation(1, needs=plain(origin="mixed|pgdg|flags|variables", size="1|3", login="none", clients="none"), interrupts=True)
+@operation(1, needs=plain(origin="mixed|pgdg|flags|variables", size="1|3", login="none", clients="none"), changes="its members", interrupts=True)
 def edit_at_random(site: Site, operator: Operator) -> None:
     host, dice = site.hosts[-1], random.Random(f"{site.world} {len(site.confirmed)}")
     texts = {path: site.run([host], f"cat {path}") for path in site.files if re.search("etcd|store", path)}

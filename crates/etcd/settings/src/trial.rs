@@ -29,6 +29,9 @@ pub struct Refusal {
     pub cure: Changes,
     /// Set if it accepts its settings, but not the data, which another release has written.
     pub release: Option<OtherRelease>,
+    /// The words are not those of etcd: its unit or its settings show that it would not serve.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_foreseen: bool,
 }
 
 /// A program and data that do not fit together.
@@ -47,6 +50,7 @@ impl Refusal {
     pub fn consequence(&self) -> String {
         let words = self.words.trim_end_matches('.');
         match &self.release {
+            None if self.is_foreseen => format!("it would not serve: {words}"),
             None => format!("it would end at once, as in a trial start: {words}"),
             Some(OtherRelease { installed, needed, .. }) => format!(
                 "it would end at once, as in a trial start of {installed} with a copy of its data: {words}. The data needs \

@@ -15,7 +15,8 @@ const WORKS: &str = "a trial start works";
 
 pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let (setup, Trial::Refused(refusal)) = (&member.setup, &member.trial) else { return None };
-    let evidence = format!("a trial start ends with: {}", refusal.words);
+    let evidence =
+        format!("{}{}", if refusal.is_foreseen { "" } else { "a trial start ends with: " }, refusal.words);
     if let Some(release) = &refusal.release {
         return Some(other_release(member, release).shown_by(evidence));
     }

@@ -69,6 +69,12 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
             });
         }
     }
+    for launcher in &launchers {
+        if let Some(running) = &launcher.running {
+            crate::modules::etcd_fallback::remember(launcher.runtime, &launcher.name, Process(running.pid));
+        }
+    }
+
     let loose = processes.into_iter().filter_map(|process| running(ctx, process));
     launchers.extend(loose.map(|running| Launcher {
         runtime: Runtime::Process,

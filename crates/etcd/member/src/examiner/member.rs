@@ -9,6 +9,7 @@ use super::settings::StartSettings;
 use super::shared::{self, unit_properties};
 use super::{log, oddities};
 use crate::modules::etcd_certificate;
+use crate::modules::etcd_fallback;
 use crate::modules::etcd_service::plain;
 use quorate_data::salvage::{self, Salvage};
 use quorate_data::wal::{self, history};
@@ -93,9 +94,10 @@ impl Presence {
         let mut all = if is_by_hand { oddities::of_clients(settings) } else { Vec::new() };
         if let Some(runtime) = Runtime::of(&self.process) {
             let name = self.process.get("name").map_or(self.unit.clone(), str_of);
-            let holders = self.holders.iter().flatten().copied().map(super::Process);
-            let running = holders.into_iter().find(|process| super::installation::is_member(*process));
-            all.extend(crate::modules::etcd_fallback::look(runtime, &name, running, settings));
+            for pid in self.holders.iter().flatten() {
+                etcd_fallback::remember(runtime, &name, super::Process(*pid));
+            }
+            all.extend(etcd_fallback::in_use(runtime, &name, settings));
         }
         if let Some(end) = open {
             all.extend(

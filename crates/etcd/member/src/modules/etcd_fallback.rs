@@ -6,6 +6,7 @@
 
 mod container;
 mod former;
+mod shadows;
 mod unit;
 
 pub(crate) use unit::{drop_in, end};
@@ -75,25 +76,24 @@ fn has_way_back(runtime: Runtime) -> bool {
         && rustix::process::geteuid().is_root()
 }
 
-/// Notes what a process runs with, and returns the way back that is in use.
-pub(crate) fn look(
-    runtime: Runtime,
-    name: &str,
-    running: Option<Process>,
-    settings: &StartSettings,
-) -> Option<Oddity> {
-    let noted = Former::valid(name);
-    let is_its = |process: &Process| {
-        runtime != Runtime::Systemd || process.unit().as_deref() == Some(name.trim_end_matches(".service"))
-    };
-    if let Some(former) =
-        running.filter(|_| noted.is_none() && has_way_back(runtime)).filter(is_its).and_then(Former::of)
+/// Notes what a process runs with, unless that is known.
+pub(crate) fn remember(runtime: Runtime, name: &str, process: Process) {
+    let is_its =
+        runtime != Runtime::Systemd || process.unit().as_deref() == Some(name.trim_end_matches(".service"));
+    if has_way_back(runtime)
+        && is_its
+        && is_member(process)
+        && Former::valid(name).is_none()
+        && let Some(former) = Former::of(process)
     {
         former.store(name).ok();
     }
+}
 
+/// The way back that a member has taken.
+pub(crate) fn in_use(runtime: Runtime, name: &str, settings: &StartSettings) -> Option<Oddity> {
     // An interrupted restart may have deleted the drop-in.
-    let was_started_so = noted.is_some_and(|former| former.is_fallback && former.still_runs());
+    let was_started_so = Former::load(name).is_some_and(|former| former.is_fallback && former.still_runs());
     if runtime == Runtime::Systemd && (was_started_so || drop_in(name).exists()) {
         return Some(Oddity::FellBack(drop_in(name).display().to_string()));
     }
@@ -146,7 +146,10 @@ impl WayBack<'_> {
             outcome = outcome.with("differences", crate::examiner::view(&former.differences));
             if warns && !former.differences.is_empty() {
                 let doubt = match former.settings() {
-                    Some(_) => "",
+                    Some(_) if former.unit_files.values().all(Option::is_some) => "",
+                    Some(_) => {
+                        ". A way back would have its former command, variables and user, but not the rest of its former unit"
+                    }
                     None => {
                         ". There is no way back, since its former settings are not known, or force a new cluster"
                     }

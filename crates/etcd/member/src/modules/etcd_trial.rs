@@ -131,7 +131,7 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
         let running = member.running.as_ref();
         // For other data, the unit and its directories may still change.
         if let Some(why) = next.obstacle.take().filter(|_| running.is_some() && wishes.copy_of.is_none()) {
-            return Ok(refused(why));
+            return Ok(foreseen(why));
         }
 
         // A program that cannot be tried yet, for example without its libraries, is tried once it is installed.
@@ -154,14 +154,20 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
             next = next.without_settings();
         }
         if let Some(why) = running.filter(|_| wishes.copy_of.is_none()).and_then(|it| it.loses_data(&next)) {
-            return Ok(refused(why));
+            return Ok(foreseen(why));
         }
         match trials.settings(&next, running)? {
             Trial::Refused(refusal) if wishes.seeks_cure => {
                 let cure = cure::of_settings(trials, &next, running, &refusal.words);
                 Ok(Trial::Refused(Refusal { cure, ..refusal }))
             }
-            Trial::Starts => trials.data(&next, running, wishes),
+            // `set` may change one URL after another
+            Trial::Starts => {
+                match running.filter(|_| wishes.files.is_none()).and_then(|it| it.loses_port(&next)) {
+                    Some(why) => Ok(foreseen(why)),
+                    None => trials.data(&next, running, wishes),
+                }
+            }
             other => Ok(other),
         }
     })
@@ -194,6 +200,10 @@ fn conclude(ctx: &Ctx, work: impl FnOnce(&Trials<'_>) -> Result<Trial, String>) 
 
 fn refused(words: String) -> Trial {
     Trial::Refused(Refusal { words, ..Refusal::default() })
+}
+
+fn foreseen(words: String) -> Trial {
+    Trial::Refused(Refusal { words, is_foreseen: true, ..Refusal::default() })
 }
 
 /// What all attempts of one trial share. Their errors say why the trial proves nothing.

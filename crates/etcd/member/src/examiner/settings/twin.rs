@@ -224,6 +224,9 @@ impl Question<'_> {
         }
         let missing = named.iter().filter(|(path, is_optional)| !is_optional && !Path::new(path).exists());
         words.extend(missing.map(|(path, _)| format!("{path} is missing")));
+        for (step, key) in [("/USER", "User"), ("/GROUP", "Group"), ("/CHDIR", "WorkingDirectory")] {
+            words.extend(log.contains(step).then(|| format!("it has {key}={}", self.last(key))));
+        }
         Some(format!("systemd does not start its unit: {}", words.join("; ")))
     }
 }

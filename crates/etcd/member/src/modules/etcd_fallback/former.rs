@@ -27,6 +27,7 @@ pub(super) struct Former {
     pub(super) owner: (u32, u32),
     /// The texts of [`READ_AT_START`] that are known, by their paths for the process.
     pub(super) files: BTreeMap<String, String>,
+    pub(super) unit_files: super::shadows::Texts,
     pub(super) container: Option<super::container::Definition>,
     /// To its next start, once a restart has begun.
     pub(super) differences: Vec<String>,
@@ -51,6 +52,7 @@ impl Former {
             variables: variables(process),
             directory: process.link("cwd"),
             owner: (owner.uid, owner.gid),
+            unit_files: super::shadows::texts_of(process),
             ..Self::default()
         };
 
@@ -60,7 +62,15 @@ impl Former {
             let Some(path) = named else { continue };
             let file = file_of_process(process.0, &path);
             if newer([&file].into_iter(), process).is_empty() {
-                former.files.extend(fs::read_to_string(file).ok().map(|text| (path, text)));
+                // The role changes this line after the first start, so that a member without data founds no cluster.
+                let as_member = |text: String| {
+                    text.replace("\ninitial-cluster-state: new", "\ninitial-cluster-state: existing")
+                };
+                let is_of_role = |text: &str| text.contains("written by etcd.yml");
+                let text = fs::read_to_string(file)
+                    .ok()
+                    .map(|text| if is_of_role(&text) { as_member(text) } else { text });
+                former.files.extend(text.map(|text| (path, text)));
             }
         }
         Some(former)

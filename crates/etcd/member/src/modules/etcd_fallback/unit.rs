@@ -5,7 +5,7 @@ use quorate_module::files::{self, WantedAttributes, io_failure};
 use quorate_module::{Ctx, Failure};
 use std::path::{Path, PathBuf};
 
-/// What else may have kept etcd from starting, if the unit itself has changed.
+/// What else may have kept etcd from starting, if the former text of its unit is not known.
 const WITHOUT_HOOKS: &str = "Type=simple\nExecStartPre=\nExecStartPost=\n";
 
 /// Its name puts it after the drop-ins of the user.
@@ -25,6 +25,7 @@ pub(crate) fn end(ctx: &Ctx, unit: &str) -> Result<bool, Failure> {
         return Ok(path.exists());
     }
 
+    super::shadows::remove(unit.trim_end_matches(".service"));
     std::fs::remove_file(&path)
         .map_err(|error| io_failure("could not delete", &path.to_string_lossy(), &error))?;
     for number in 0..READ_AT_START.len() {
@@ -52,10 +53,11 @@ pub(super) fn install(ctx: &Ctx, unit: &str, former: &Former) -> Result<(), Fail
         text += &format!("BindReadOnlyPaths={}:{}\n", quoted(&copy), quoted(&seen.to_string_lossy()));
     }
 
-    if has_failed_hook(ctx, unit) && has_data(former) {
+    if former.unit_files.values().any(Option::is_none) && has_failed_hook(ctx, unit) && has_data(former) {
         text += WITHOUT_HOOKS;
     }
     files::write(&name, text.as_bytes(), &with_mode("0644"))?;
+    super::shadows::write(unit, &former.unit_files)?;
     systemctl(ctx, &["daemon-reload"])
 }
 

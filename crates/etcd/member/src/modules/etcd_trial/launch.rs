@@ -18,6 +18,7 @@ use crate::modules::etcd_setting::text;
 use quorate_data::wal;
 use quorate_module::args::Args;
 use quorate_module::{Ctx, Failure};
+use quorate_quorum::endpoint::{Address, Endpoint};
 use quorate_settings::releases::{as_flag, in_file};
 use quorate_settings::{Paths, Settings, flags, from_command, is_server, readable_part, variable};
 use quorate_system::sandbox::{Identity, OWN};
@@ -297,6 +298,43 @@ impl Running {
             self.is_older(&path) && Path::new(&path).ancestors().skip(1).all(is_open)
         };
         on_host.into_iter().all(is_same)
+    }
+
+    /// Why others would no longer find the member: it listens at the port that it advertises, and would not afterwards.
+    pub(super) fn loses_port(&self, next: &Launch) -> Option<String> {
+        let (now, then) = (self.launch.settings(), next.settings());
+        let places = |settings: &Settings, name: &str| -> Vec<Address> {
+            let urls = settings.get(name).into_iter().flat_map(|urls| urls.split(','));
+            urls.filter_map(|url| Some(Endpoint::of_listener(url)?.address().clone())).collect()
+        };
+        let listens = |settings: &Settings, name: &str, port: u16| {
+            places(settings, name)
+                .iter()
+                .any(|own| own.port == port && own.host != "localhost" && !own.host.starts_with("127."))
+        };
+
+        let is_lost = |(advertised, listened): &(&str, &str)| {
+            let (old, new) = (places(&now, advertised), places(&then, advertised));
+            // The others keep the peer URL that they know, and an only member has no others.
+            let counts = !advertised.contains("peer")
+                || old == new && now.get("initial-cluster").is_some_and(|all| all.contains(','));
+            let was_heard = |place: &Address| {
+                old.iter().any(|former| former.host == place.host && listens(&now, listened, former.port))
+            };
+            counts
+                && new.iter().any(was_heard)
+                && !new.iter().any(|place| listens(&then, listened, place.port))
+        };
+        let pairs = [
+            ("advertise-client-urls", "listen-client-urls"),
+            ("initial-advertise-peer-urls", "listen-peer-urls"),
+        ];
+        let (advertised, listened) = pairs.into_iter().find(is_lost).filter(|_| !next.has_own_network)?;
+        Some(format!(
+            "{advertised} is {}, but {listened} is {}",
+            then.get(advertised)?,
+            then.get(listened).map_or("not set", String::as_str)
+        ))
     }
 
     /// Why another start would not find the data. etcd would begin without it, and say nothing.
