@@ -14,7 +14,7 @@ from world import Ending
 # In a network of its own. etcd 3.4 has no etcdutl.
 SERVING = """cd "$0"; PATH=$1:$PATH; gzip -cdf "$2" >snapshot
 tool=$1/etcdutl; [ -e "$tool" ] || tool=$1/etcdctl
-"$tool" snapshot restore snapshot >&2
+"$tool" snapshot restore snapshot --data-dir default.etcd >&2
 ip link set lo up; etcd --heartbeat-interval=10 --election-timeout=50 2>log & trap "kill -9 $!" EXIT
 for _ in $(seq 100); do curl -sf localhost:2379/version >&2 && break; sleep 0.2; done
 etcdctl $3 --command-timeout=20s get /app/ --prefix --keys-only -w json

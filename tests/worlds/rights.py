@@ -15,9 +15,9 @@ OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|coredns)"
 # What changes while nobody runs a command, or at each login.
 LIFE = [
     "its revision|key /(app/at|pg|service|registry)/.*|key compact_rev_key",
-    f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*",
+    f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"{data}(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
-    "/var/log/(wtmp|btmp|lastlog|etcd.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
+    "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
     "/var/lib/(sudo|systemd)/.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
     rf"process (sshd\S* of .*|.* of (writer-\d+|busy|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
@@ -43,7 +43,7 @@ AREAS = {
     "history": "its oldest revision",
     "keys": "key .*",
     "identity": "its ID",
-    "clients": rf".*\b{OF_CLIENTS}\b.*|key quorate/.*",
+    "clients": rf".*\b{OF_CLIENTS}\b.*|key quorate/.*|/var/lib/quorate",
     "boot": "unit .*|process .*|/(run|tmp|dev/shm)/.*",
     "timer": r".*quorate-(etcd-)?backup.*|/var/backups/quorate.*|/usr/local/libexec|.*/timers\.target\.wants",
 }

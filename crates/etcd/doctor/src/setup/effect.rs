@@ -30,7 +30,10 @@ impl Setup {
 
         // etcd's sample file has the settings of its former proxy, and the role passes those of raft as flags.
         let is_unknown = |name: &&String| {
-            known(name).is_none() && !["proxy", "discovery", "raft-"].iter().any(|start| name.starts_with(start))
+            known(name).is_none()
+                && !name.starts_with("proxy")
+                && !name.starts_with("discovery")
+                && !quorate_settings::flags(&self.command).contains_key(*name)
         };
         let unknown: Vec<String> = self.next.settings().keys().filter(is_unknown).cloned().collect();
 

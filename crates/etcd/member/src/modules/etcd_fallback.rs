@@ -12,7 +12,7 @@ mod unit;
 pub(crate) use unit::{drop_in, end};
 
 use super::etcd_service::{self, PROCESS};
-use super::etcd_trial::Member;
+use super::etcd_trial::{Member, Wishes, reading};
 use crate::examiner::installation::is_member;
 use crate::examiner::process::Process;
 use crate::examiner::settings::{StartSettings, UnitVersion};
@@ -25,7 +25,9 @@ use quorate_host::member::Oddity;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
+use quorate_settings::trial::Trial;
 use std::path::Path;
+use std::time::Duration;
 
 /// The `etcd_fallback` module.
 pub struct EtcdFallback;
@@ -138,7 +140,7 @@ impl WayBack<'_> {
             former.process = present.unwrap_or_default();
             former.is_fallback |= is_in_use;
             former.container = self.member.spec().map(Definition::of);
-            former.differences = self.differences(&former);
+            former.differences = self.differences(&former, warns);
             if !ctx.check {
                 former.store(self.name)?;
             }
@@ -168,7 +170,7 @@ impl WayBack<'_> {
         Ok(outcome)
     }
 
-    fn differences(&self, former: &Former) -> Vec<String> {
+    fn differences(&self, former: &Former, explains: bool) -> Vec<String> {
         let (member, own) = (&self.member, drop_in(self.name).display().to_string());
         let texts = [(own.clone(), String::new())].into();
         let next = StartSettings::exactly(
@@ -197,10 +199,36 @@ impl WayBack<'_> {
             known.map(|now| quorate_settings::differences(&now, next.all())).unwrap_or_default();
         // only a member without data reads these
         differences.retain(|line| !line.starts_with("initial-cluster"));
+        let is_changed =
+            |name: &&String| differences.iter().any(|line| line.starts_with(&format!("{name}: ")));
+        let changed: Vec<String> = next.all().keys().filter(is_changed).cloned().collect();
         if differences.is_empty() {
             differences.extend(newer.iter().map(|path| format!("{path} is newer than its process")));
         }
+        if explains && !differences.is_empty() {
+            differences.extend(self.without_effect(&changed, &newer));
+        }
         differences.iter().map(|line| printable(line)).collect()
+    }
+
+    /// What etcd and systemd say that they ignore of these settings and files.
+    fn without_effect(&self, names: &[String], files: &[String]) -> Vec<String> {
+        let mut all = Vec::new();
+        let wishes = Wishes { version: UnitVersion::Written, ..Wishes::default() };
+        if !names.is_empty()
+            && let Trial::Refused(refusal) = reading(self.ctx, &self.member, &wishes, names)
+        {
+            all.push(format!("but {}", refusal.words));
+        }
+
+        if files.iter().any(|path| path.contains("/systemd/")) {
+            let words = ["systemd-analyze", "verify", "--man=no", &format!("{}.service", self.name)];
+            let printed = self.ctx.run(&self.ctx.command(words).timeout(Duration::from_secs(20)));
+            let printed = printed.map(|output| output.stderr_text()).unwrap_or_default();
+            let own = printed.lines().filter(|line| files.iter().any(|path| line.starts_with(path)));
+            all.extend(own.take(3).map(|line| format!("systemd says: {line}")));
+        }
+        all
     }
 
     fn go(&self) -> Result<Outcome, Failure> {

@@ -2,7 +2,7 @@
 //!
 //! In: the unit's lines. Out: a process with its words, variables, user, credentials and view of the files.
 //!
-//! The twin is a unit in `/run` with those lines. Its program is a shell that stops itself, and has the unit's command as
+//! The twin is a unit in `/run` with those lines. Its program is a shell that only sleeps, and has the unit's command as
 //! arguments. systemd reads a new unit without a reload, so the real one stays as it is loaded.
 //!
 //! **Invariant:** no program of the unit runs, and the twin has no line by which systemd creates, deletes or hands over a
@@ -23,11 +23,10 @@ use std::time::{Duration, Instant};
 pub(crate) const PREFIX: &str = "quorate-twin-";
 const FOLDER: &str = "/run/systemd/system";
 const PATIENCE: Duration = Duration::from_secs(15);
-/// The time limit ends a twin whose helper was killed.
 const HEAD: &str = "[Unit]\nDescription=Quorate's look at the settings of a unit\nDefaultDependencies=no\n\
-    CollectMode=inactive-or-failed\n[Service]\nRuntimeMaxSec=120\nLogLevelMax=notice\n";
-/// The words before those of the unit's command.
-const SHELL: [&str; 4] = ["/bin/sh", "-c", "'kill -STOP 0'", "twin"];
+    CollectMode=inactive-or-failed\n[Service]\nLogLevelMax=notice\n";
+/// The words before those of the unit's command. If its helper is killed, it ends by itself.
+const SHELL: [&str; 4] = ["/bin/sh", "-c", "'/bin/sleep 120; :'", "twin"];
 
 const OF_VARIABLES: [&str; 4] = ["Environment", "EnvironmentFile", "PassEnvironment", "UnsetEnvironment"];
 const OF_USER: [&str; 3] = ["User", "Group", "SupplementaryGroups"];
@@ -135,7 +134,11 @@ impl Question<'_> {
             file = UnitFile::new(&text).ok_or(None)?;
         }
 
-        let process = self.run(&file.name).ok_or_else(|| self.refusal(&file, &named))?;
+        let Some(process) = self.run(&file.name) else {
+            let refusal = self.refusal(&file, &named);
+            output(self.ctx, &["systemctl", "stop", "--no-block", "--", &file.name]);
+            return Err(refusal);
+        };
         Ok(Twin {
             name: file.name.clone(),
             unit: self.unit.to_owned(),
@@ -189,14 +192,17 @@ impl Question<'_> {
         text
     }
 
-    /// Starts a twin, and waits until it has stopped itself.
+    /// Starts a twin, and waits until systemd has handed it to the shell.
     fn run(&self, name: &str) -> Option<Process> {
         answer(self.ctx, &["systemctl", "start", "--", name]).seen()?;
         let process =
             Process(Shown(&unit_properties(self.ctx, name, &["MainPID"])?).value("MainPID").parse().ok()?);
 
         let began = Instant::now();
-        while process.stat().first()? != "T" {
+        while process.words("cmdline").get(3).is_none_or(|word| word != SHELL[3])
+            || process.words("environ").is_empty()
+        {
+            process.ticks()?;
             (began.elapsed() < PATIENCE).then_some(())?;
             self.ctx.sleep(Duration::from_millis(2)).ok()?;
         }
@@ -351,7 +357,7 @@ impl Drop for Twin {
     fn drop(&mut self) {
         let is_there = self.process.unit().is_some_and(|unit| unit.starts_with(PREFIX));
         if let Some(pid) = i32::try_from(self.process.0).ok().and_then(Pid::from_raw).filter(|_| is_there) {
-            kill_process(pid, Signal::CONT).ok();
+            kill_process(pid, Signal::TERM).ok();
         }
     }
 }
@@ -364,7 +370,7 @@ mod tests {
     fn command_becomes_arguments_and_keeps_the_name_of_its_unit() {
         assert_eq!(
             behind_shell(&with_name("-+@/bin/%p other --name=%i-%H-%%i", "etcd@a")),
-            "+/bin/sh -c 'kill -STOP 0' twin /bin/etcd --name=a-%H-%%i"
+            "+/bin/sh -c '/bin/sleep 120; :' twin /bin/etcd --name=a-%H-%%i"
         );
     }
 }

@@ -219,9 +219,9 @@ fn hurried(launch: &Launch) -> Option<Launch> {
         |name: &str, default| settings.get(name).map_or(Some(default), |time| time.parse::<u32>().ok());
     let (heartbeat, election) = (time(names[0], 100)?, time(names[1], 1000)?);
     if let Some((_, content)) = launch.configuration() {
-        // etcd refuses a number in quotes
+        // etcd refuses a number in quotes or in a list
         let is_quoted =
-            |line: &str| names.iter().any(|name| line.starts_with(name)) && line.contains(['"', '\'']);
+            |line: &str| names.iter().any(|name| line.starts_with(name)) && line.contains(['"', '\'', '[']);
         quorate_settings::from_file(&content)
             .ok()
             .filter(|_| !String::from_utf8_lossy(&content).lines().any(is_quoted))?;
