@@ -32,7 +32,7 @@ AREAS = {
     "way-back": UNITS + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?|" + UNITS + r"\.control(/{unit}\.service.*)?",
     "settings": r"({files})(\.before-[\w.-]+|\.[\d.@:-]+~)?|/etc/etcd(/[^/]*)?|/etc/profile\.d/etcdctl\.sh"
     rf"|{UNITS}/([\w.-]+\.wants/)?(etcd2?|{{unit}})\.service(\.d{BELOW}|\.before-\w+|\.[\d.@:-]+~)?"
-    r"|/var/backups/etcd\.json\.before-\w+|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
+    r"|/etc/rc.\.d/\w+etcd|/var/backups/etcd\.json\.before-\w+|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
     "certificates": rf"{{tls}}{BELOW}|/etc/etcd(/[^/]*\.(crt|key).*)?|.*/etcd_certificates\.prom",
     "data": r"{parent}|{data}(/member.*|/wal.*|/\.aside.*|/\.restored|\.[\w-]+-\d+T\d+Z?.*)?",
     "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"
