@@ -150,9 +150,11 @@ impl Places {
     fn empty_directory(&self, to: &Path, can_move: bool) -> io::Result<bool> {
         let (own, others): (Vec<_>, Vec<_>) = entries(&self.data)?.into_iter().partition(|path| is_own(path));
         if can_move && others.is_empty() && self.data.exists() {
-            fs::rename(&self.data, to)?;
-            flush(to.parent().unwrap_or(to))?;
-            return Ok(true);
+            match fs::rename(&self.data, to) {
+                // An overlay cannot rename a directory of its image.
+                Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {}
+                moved => return moved.and_then(|()| flush(to.parent().unwrap_or(to))).map(|()| true),
+            }
         }
 
         for path in &own {
