@@ -29,7 +29,11 @@ pub fn cluster_facts(seen: &Observation, max_lag: u64, differing: Option<Vec<Mem
     let answers =
         listed.clone().filter_map(|it| it.status.as_ref().filter(|status| Some(status.id) == it.id));
     ClusterFacts {
-        id: answers.clone().next().map(|it| it.cluster),
+        // A host that has founded another cluster at its old URL has its old ID as a member.
+        id: answers
+            .clone()
+            .map(|it| it.cluster)
+            .min_by_key(|id| answers.clone().filter(|it| it.cluster != *id).count()),
         releases: answers.clone().filter_map(|it| Some((it.id, Release::parse(&it.version)?))).collect(),
         stores: answers
             .clone()
@@ -65,7 +69,7 @@ fn health(member: &SeenMember, max_lag: u64) -> Health {
         MemberCondition::Stranger(id) => {
             Health::NotServing(format!("another member answers at its address: {id}"))
         }
-        MemberCondition::Joining => Health::NotServing("it waits for the other members".to_owned()),
+        MemberCondition::Joining => Health::NotServing("it answers only at its port for peers".to_owned()),
         MemberCondition::Denied(why) | MemberCondition::Tls(why) => Health::Rejects(why.clone()),
         MemberCondition::Silent => Health::Silent,
         MemberCondition::Down | MemberCondition::Unstarted => Health::Down,

@@ -209,6 +209,7 @@ pub(crate) enum Flaw {
     Unreadable,
     NotYetValid(i64),
     OtherKey(String),
+    NoKey(String),
     NotSigned,
     NotForClients,
     NotForGateway,

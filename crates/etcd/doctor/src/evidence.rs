@@ -48,7 +48,7 @@ pub(crate) fn all(cluster: &Cluster) -> Vec<Evidence> {
     .collect()
 }
 
-/// Of a member that works, only the settings that are written and not in effect.
+/// Of a member that works, only the settings that are written and not in effect, and what it keeps rejecting.
 fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
     let seen = &cluster.facts.cluster;
     let works = *cluster.health(member) == Health::Healthy
@@ -57,7 +57,9 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
         && !cluster.is_foreign(member);
 
     // A member logs why it rejects a client.
-    let mut lines = if works && cluster.traces.is_empty() { Vec::new() } else { errors(member, works) };
+    let mut lines =
+        if works && cluster.traces.is_empty() { repeated(cluster, member) } else { errors(member, works) };
+    lines.extend(refused_requests(member));
     lines.extend(
         member.setup.pending().into_iter().chain(member.setup.ignored()).map(|line| printable(&line)),
     );
@@ -70,6 +72,10 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
             lines.push(format!("its peer URL is {peer}, which no other host can reach"));
         }
         lines.extend(unrecognized(member));
+        let proxies = &member.state.proxies;
+        lines.extend((!proxies.is_empty()).then(|| {
+            printable(&format!("its process has {}, which count for its peers, too", proxies.join(", ")))
+        }));
         lines.extend(unlike_the_others(cluster, member).iter().map(|line| printable(line)));
         lines.extend(member.state.newer.iter().map(|path| format!("{path} is newer than its process")));
         let filters =
@@ -83,6 +89,33 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
         );
     }
     lines
+}
+
+/// The complaints that go on while all members work, so that they are about somebody else.
+fn repeated(cluster: &Cluster, member: &Member) -> Vec<String> {
+    let is_present = |line: &&Line| line.age.is_some_and(|age| age < 10.0) && is_complaint(&line.text);
+    let present: Vec<&str> =
+        member.log_since_ready().iter().filter(is_present).map(|line| line.text.as_str()).collect();
+    let all_work = cluster.facts.cluster.members.iter().all(|entry| entry.health == Health::Healthy);
+
+    let lines = last_distinct(present.iter().copied().filter(|_| all_work));
+    let goes_on = present.len() >= 5 * lines.len();
+    lines.iter().filter(|_| goes_on).map(|line| format!("its log, again and again: {line}")).collect()
+}
+
+/// etcd logs nothing for a request that exceeds one of its limits.
+fn refused_requests(member: &Member) -> Vec<String> {
+    const HANDLED: &str = "grpc_server_handled_total{grpc_code=";
+    let Some(window) = member.metrics.seen() else { return Vec::new() };
+    let sentence = |(labels, _): (&str, f64)| {
+        let mut values = labels.split('"').skip(1).step_by(2);
+        let (code, method) = (values.next()?, values.next()?);
+        let count = window.growth(&format!("{HANDLED}{labels}"));
+        (count > 0.0 && code == "InvalidArgument" && ["Put", "Txn"].contains(&method)).then(|| {
+            format!("it has refused {count} requests {method} meanwhile with {code}, as it does beyond max-txn-ops or max-request-bytes")
+        })
+    };
+    window.after.below(HANDLED).filter_map(sentence).collect()
 }
 
 fn errors(member: &Member, works: bool) -> Vec<String> {

@@ -4,7 +4,10 @@
 const LONGEST: usize = 400;
 /// The most lines that are chosen.
 const MOST: usize = 5;
-const COMPLAINTS: [&str; 21] = [
+const COMPLAINTS: [&str; 24] = [
+    "could not",
+    "not usable",
+    "too many",
     "code=exited",
     "cannot",
     "critical",
@@ -27,8 +30,13 @@ const COMPLAINTS: [&str; 21] = [
     "unable",
     "warning",
 ];
-/// These follow each end, and add nothing.
-const ROUTINE: [&str; 6] = [
+/// These come with each start, election or exit, or are parts of a stack trace, and add nothing.
+const ROUTINE: [&str; 11] = [
+    "Deprecated '--",
+    "vote rejections",
+    "status=2/INVALIDARGUMENT",
+    ".(*",
+    "panic({",
     "Failed with result",
     ": Consumed ",
     "Failed to start",

@@ -33,6 +33,9 @@ pub struct Surroundings {
     pub edited: Option<f64>,
     /// Those of its files that were written after its process had started.
     pub newer: Vec<String>,
+    /// The variables of its process that send its requests through a proxy, without passwords.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub proxies: Vec<String>,
     /// Files with settings at the usual places that its unit does not read, and that are newer than those which it reads.
     pub unused: Vec<String>,
     pub listeners: Vec<Listener>,
@@ -60,6 +63,7 @@ impl Surroundings {
             expired_clients: Vec::new(),
             edited: None,
             newer: Vec::new(),
+            proxies: Vec::new(),
             unused: Vec::new(),
             listeners: Vec::new(),
             addresses: Vec::new(),
@@ -152,6 +156,9 @@ pub struct Certificate {
     /// The file that the settings name as its key.
     pub key: Option<String>,
     pub key_matches: Option<bool>,
+    /// The file of its key has none that can be read without a passphrase.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_key: bool,
     /// The file with its key, if it is a CA or the configured key is another one.
     pub found_key: Option<String>,
     /// Whether a CA that the member trusts has signed it.

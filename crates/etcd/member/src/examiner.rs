@@ -112,6 +112,7 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
         Surroundings {
             log: log::read(ctx, wanted, began),
             newer: wanted.pid.map(|pid| files::newer(own.clone(), Process(pid))).unwrap_or_default(),
+            proxies: wanted.pid.map(|pid| network::proxies(Process(pid))).unwrap_or_default(),
             unused: if runtime == Some(Runtime::Systemd) {
                 files::unused(&wanted.sources)
             } else {

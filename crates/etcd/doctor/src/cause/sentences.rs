@@ -87,6 +87,9 @@ impl fmt::Display for Cause {
             Self::Certificate(path, flaw) => match flaw {
                 Flaw::Unreadable => say!("{path} has no certificate that can be read"),
                 Flaw::NotYetValid(begin) => say!("{path} is not valid before {}", date(*begin)),
+                Flaw::NoKey(key) => {
+                    say!("{key} has no key for {path} in PEM without a passphrase, which etcd needs")
+                }
                 Flaw::OtherKey(key) => say!("the key {key} does not belong to {path}"),
                 Flaw::NotSigned => say!("the members' CA has not signed {path}"),
                 Flaw::NotForClients => {

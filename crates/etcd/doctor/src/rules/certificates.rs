@@ -62,7 +62,12 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
     }
     if certificate.key_matches == Some(false) {
         let key = certificate.key.as_ref()?;
-        let mut obstacle = flawed(Flaw::OtherKey(key.clone()));
+        let mut obstacle = if certificate.lacks_key {
+            let purpose = "put the key there, or remove its passphrase with `openssl pkey`; to see the file";
+            flawed(Flaw::NoKey(key.clone())).or_look(purpose, Look::Listing(key.clone()))
+        } else {
+            flawed(Flaw::OtherKey(key.clone()))
+        };
         let Some(right) = &certificate.found_key else { return Some(obstacle) };
         obstacle = obstacle.shown_by(format!("{right} has its key"));
         let needs_file = |other: &Certificate| {

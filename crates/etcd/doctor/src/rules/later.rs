@@ -127,13 +127,20 @@ fn small_quota(cluster: &Cluster, member: &Member) -> Option<Finding> {
 }
 
 fn compacts(member: &Member) -> Option<&str> {
+    // 3.5 starts with a retention that has no mode, and ignores it
+    let is_old = member.status.as_ref().is_some_and(|status| status.release.starts_with("3.5."));
+    if is_old && member.setup.lacks_compaction_mode() {
+        return None;
+    }
     member.setup.current("auto-compaction-retention").filter(|it| it.trim_end_matches(['h', 'm', 's']) != "0")
 }
 
 pub(super) fn compaction_evidence(member: &Member) -> String {
-    compacts(member).map_or("auto-compaction-retention is not set".to_owned(), |it| {
-        format!("auto-compaction-retention is {it}")
-    })
+    let lacks_mode =
+        member.setup.current("auto-compaction-retention").is_some() && member.setup.lacks_compaction_mode();
+    let missing = if lacks_mode { "auto-compaction-mode" } else { "auto-compaction-retention" };
+    compacts(member)
+        .map_or(format!("{missing} is not set"), |it| format!("auto-compaction-retention is {it}"))
 }
 
 fn compaction(cluster: &Cluster) -> Option<Finding> {

@@ -87,6 +87,9 @@ fn frozen(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     })
 }
 
+/// etcd keeps so many descriptors for itself, and leaves further clients waiting.
+const RESERVED_FILES: f64 = 150.0;
+
 fn open_files(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     let is_refusing =
         load.open_files > load.file_limit * 0.7 && !member.logged(60.0, &["too many open files"]).is_empty();
@@ -96,7 +99,8 @@ fn open_files(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding
         "until its next start; raise LimitNOFILE, too, and look for a client that leaks connections",
     );
     let more = Repair::AllowFiles((load.file_limit as u64 * 4).max(16_384));
-    (load.file_limit > 0.0 && (load.open_files >= load.file_limit * 0.9 || is_refusing))
+    (load.file_limit > 0.0
+        && (load.open_files >= (load.file_limit * 0.9).min(load.file_limit - RESERVED_FILES) || is_refusing))
         .then(|| finding.repair(cluster, member, &[more]))
 }
 

@@ -165,6 +165,8 @@ pub(super) fn new_addresses(cluster: &Cluster) -> Option<Finding> {
             || probes.any(|probe| probe.url == member.setup.peer().to_string() && !probe.ms.is_empty())
     };
     let moved = cluster.members.iter().filter(|member| !is_reached(member));
+    // Without data, there is no member list.
+    cluster.members.iter().find(|member| member.setup.stored.is_some())?;
     let moved: Vec<(&Member, IpAddr)> =
         moved.filter_map(|member| Some((member, member.setup.new_address?))).collect();
     let mut finding = finding(Kind::Down, Cause::NewAddresses);

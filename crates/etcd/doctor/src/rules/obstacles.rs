@@ -377,7 +377,12 @@ fn address(_: &Cluster, member: &Member) -> Option<Obstacle> {
             .setup
             .set(name, Some(&member.setup.next(name)?.replace(&format!("/{ip}:"), &format!("/{known}:"))))
     });
-    let purpose = format!("give the host {ip} again, which the other members know; to see its interfaces");
+    let purpose = match member.setup.stored {
+        Some(_) => format!("give the host {ip} again, which the other members know; to see its interfaces"),
+        None => {
+            format!("set {name} to an address of the host, or to 0.0.0.0 behind a NAT; to see its interfaces")
+        }
+    };
     Some(
         obstacle
             .shown_by(format!("the host has {}", shown.join(", ")))

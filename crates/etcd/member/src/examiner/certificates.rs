@@ -86,6 +86,7 @@ pub(super) fn describe(wanted: &CertificateFiles) -> Option<Described> {
         for_clients: is_for_clients(first),
         key: wanted.key.clone(),
         key_matches: matches,
+        lacks_key: matches == Some(false) && key.and_then(public_key).is_none(),
         found_key: found_key.map(|path| path.display().to_string()),
         trusted: roots.map(|roots| is_signed(&all, &roots)),
         keys: all.iter().map(|it| blake3::hash(&it.public.der).to_hex().to_string()).collect(),

@@ -153,6 +153,16 @@ fn socket<'a>(line: &'a str, state: &str) -> Option<(&'a str, SocketAddr, Socket
     Some((words.get(9)?, end(1)?, end(2)?))
 }
 
+pub(super) fn proxies(process: super::Process) -> Vec<String> {
+    let shown = |pair: &String| {
+        let (name, value) = pair.split_once('=').filter(|(name, value)| {
+            name.to_lowercase().ends_with("_proxy") && !name.starts_with("ETCD_") && !value.is_empty()
+        })?;
+        Some(format!("{name}={}", value.rsplit('@').next()?))
+    };
+    process.words("environ").iter().filter_map(shown).collect()
+}
+
 pub(super) fn addresses() -> Vec<IpAddr> {
     quorate_system::netlink::addresses().unwrap_or_default().iter().map(|it| it.local).collect()
 }

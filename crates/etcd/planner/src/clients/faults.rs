@@ -64,6 +64,10 @@ pub enum Fault {
          inventory if it is lost"
     )]
     Unreachable(String),
+    #[error(
+        "the Patroni {name} reports the state `{state}`, and its host was not examined: name that host, too"
+    )]
+    Unseen { name: String, state: String },
     #[error("cannot inspect Patroni on {host}: {why}")]
     Uninspected { host: String, why: String },
     #[error("Patroni on {host} does not work: {why}")]
@@ -214,6 +218,7 @@ impl Fault {
             | Self::Outdated(_)
             | Self::Stale(_)
             | Self::Postgres { .. }
+            | Self::Unseen { .. }
             | Self::Idle(_)
             | Self::Stray { .. }
             | Self::TimerStopped(_)
@@ -313,6 +318,10 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     faults.extend(clients.strays.iter().map(stray));
     for patronis in clients.clusters() {
         faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
+        for (name, key) in clients.keys.get(&patronis[0].prefix).into_iter().flat_map(|keys| &keys.members) {
+            let is_unseen = key.state != "running" && patronis.iter().all(|patroni| patroni.name != *name);
+            faults.extend(is_unseen.then(|| Fault::Unseen { name: name.clone(), state: key.state.clone() }));
+        }
         for patroni in patronis {
             faults.extend(of_patroni(clients, patroni).into_iter().chain(of_vip_manager(clients, patroni)));
             let expiring = patroni.certificates.iter().filter(|(_, days)| *days < CERTIFICATE_DAYS).cloned();
