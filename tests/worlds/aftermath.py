@@ -17,7 +17,7 @@ tool=$1/etcdutl; [ -e "$tool" ] || tool=$1/etcdctl
 "$tool" snapshot restore snapshot --data-dir default.etcd >&2
 ip link set lo up; etcd --heartbeat-interval=10 --election-timeout=50 2>log & trap "kill -9 $!" EXIT
 for _ in $(seq 100); do curl -sf localhost:2379/version >&2 && break; sleep 0.2; done
-etcdctl $3 --command-timeout=20s get /app/ --prefix --keys-only -w json
+etcdctl $3 --dial-timeout=20s --command-timeout=20s get /app/ --prefix --keys-only -w json
 """
 
 
@@ -43,7 +43,7 @@ def keys_in(site: Site, snapshot: Path) -> int | None:
 
 
 def use_the_settings_for_etcdctl(site: Site) -> None:
-    script = "file=/etc/profile.d/etcdctl.sh; if [ -e $file ] && command -v etcdctl; then . $file; etcdctl member list; fi"
+    script = "file=/etc/profile.d/etcdctl.sh; if grep -qs ETCDCTL_ $file && command -v etcdctl; then . $file; etcdctl member list; fi"
     for host in site.hosts + site.admins:
         if (result := site.try_on(host, script)).returncode != 0:
             raise Ending("harm", f"etcdctl does not work with its settings on {host}: {result.stderr[-400:]}")
@@ -56,6 +56,7 @@ def survive_a_power_cut(site: Site) -> None:
         return
 
     site.transcript.append("(all hosts lose their power, and boot)")
+    site.run(site.hosts, "sed -i s/,noauto// /etc/fstab || true")  # only that has kept a disk unmounted
     site.cut_the_power()
     if not soon(site.all_write, 180 if world.origin == "kubeadm" else 60):
         raise Ending("harm", "after a restart of the hosts, a member takes no write")

@@ -16,7 +16,7 @@ OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|coredns)"
 LIFE = [
     "its revision|key /(app/at|pg|service|registry)/.*|key compact_rev_key",
     f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
-    r"{data}(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
+    r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
     "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
     "/var/lib/(sudo|systemd)/.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
@@ -72,7 +72,7 @@ DECLARED = {
     "ssh run": f"{RESTARTING} settings certificates data clients",
     "etcdctl": "keys members alarms",
 }
-OF_OPTIONS = {"--compact": "history", "--clear-alarm": "history", "--every": "lock timer"}
+OF_OPTIONS = {"--compact": "history", "--clear-alarm": "history", "--every": "lock timer", "data-dir=": "keys history identity"}
 
 
 def declared(command: str) -> set[str]:
@@ -89,7 +89,7 @@ def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
     """Members that Quorate adds to a cluster of others may have its own directory."""
     layout = site.layout
     values = {
-        "data": f"(?:{re.escape(layout.data)}|/data/etcd)",
+        "data": f"(?:{re.escape(layout.data)}|/data/etcd|/mnt/disk(?:/data)?)",
         "parent": f"(?:{re.escape(layout.data.rpartition('/')[0])}|/data)",
         "tls": re.escape(layout.tls),
         "unit": layout.unit,
