@@ -29,6 +29,7 @@
 - name: Pack the data
   etcd_volume:
     action: pack
+    archive: "{{ etcd_beside }}.tar"
     data: "{{ etcd_data }}"
     process: "{{ etcd_process }}"
 

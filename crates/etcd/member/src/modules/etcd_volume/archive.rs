@@ -26,8 +26,8 @@ fn is_of_etcd(path: &str) -> bool {
 }
 
 /// It is compressed, since etcd preallocates 64 MiB for each file of its log.
-pub(super) fn pack(places: &Places) -> io::Result<()> {
-    let path = places.beside(".tar");
+pub(super) fn pack(places: &Places, archive: Option<&str>) -> io::Result<()> {
+    let path = archive.map_or_else(|| places.beside(".tar"), Into::into);
     fs::remove_file(&path).ok();
     let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::fast()));
