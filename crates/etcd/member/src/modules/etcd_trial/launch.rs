@@ -314,7 +314,8 @@ impl Running {
         };
 
         let is_lost = |(advertised, listened): &(&str, &str)| {
-            let (old, new) = (places(&now, advertised), places(&then, advertised));
+            let old = places(&now, advertised);
+            let new = places(if then.contains_key(*advertised) { &then } else { &now }, advertised);
             // The others keep the peer URL that they know, and an only member has no others.
             let counts = !advertised.contains("peer")
                 || old == new && now.get("initial-cluster").is_some_and(|all| all.contains(','));
@@ -331,8 +332,8 @@ impl Running {
         ];
         let (advertised, listened) = pairs.into_iter().find(is_lost).filter(|_| !next.has_own_network)?;
         Some(format!(
-            "{advertised} is {}, but {listened} is {}",
-            then.get(advertised)?,
+            "others expect it at {}, but {listened} is {}",
+            then.get(advertised).or(now.get(advertised))?,
             then.get(listened).map_or("not set", String::as_str)
         ))
     }
