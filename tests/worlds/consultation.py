@@ -53,7 +53,9 @@ def consult(site: Site, operator: Operator, truth: Truth) -> Answers:
     for look in range(1, LOOKS + 1):
         before = witness.at_rest(site, truth.serves)
         with operator.audit.watching("quorate status; quorate doctor"):
-            answers = Answers(operator.status(), operator.doctor(), operator.check() if site.world.has_project else None)
+            answers = Answers(
+                operator.status(), operator.doctor(), operator.check() if site.world.has_project else None
+            )
         if changed := witness.differences(before, witness.at_rest(site, truth.serves)):
             raise Ending("untrue", f"a command that only shows has changed {changed}")
         objections = (

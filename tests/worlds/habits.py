@@ -52,7 +52,11 @@ echo 'Defaults umask=0077' >/etc/sudoers.d/umask"""
 HABITS = {
     "none": Habit(lambda _: True),
     "umask": Habit(lambda world: not world.has_pods, everywhere(UMASK)),
-    "requiretty": Habit(having(access="sudo|sudo-password"), everywhere("echo 'Defaults requiretty' >/etc/sudoers.d/tty")),
+    "requiretty": Habit(
+        having(access="sudo|sudo-password"), everywhere("echo 'Defaults requiretty' >/etc/sudoers.d/tty")
+    ),
     "needrestart": Habit(having(origin="quorate"), install_needrestart, update_a_library),
-    "closed-etc": Habit(having(origin="quorate", clients="none|writer"), everywhere(LIKE_RED_HAT), close_the_configuration),
+    "closed-etc": Habit(
+        having(origin="quorate", clients="none|writer"), everywhere(LIKE_RED_HAT), close_the_configuration
+    ),
 }

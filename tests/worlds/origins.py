@@ -131,7 +131,9 @@ def variables(site: Site) -> None:
 def pgdg(site: Site) -> None:
     """A shell computes a variable, and then becomes etcd."""
     start = 'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"'
-    service = unit("etcd", "Type=notify", "WorkingDirectory=/var/lib/etcd/", "EnvironmentFile=-/etc/etcd/etcd.conf", start)
+    service = unit(
+        "etcd", "Type=notify", "WorkingDirectory=/var/lib/etcd/", "EnvironmentFile=-/etc/etcd/etcd.conf", start
+    )
     by_hand(site, lambda settings: service | {"/etc/etcd/etcd.conf": as_variables(settings)})
 
 
@@ -320,7 +322,10 @@ def compose(site: Site) -> None:
         lines += ["env_file: [common.env]"]
         lines += [f"volumes: [./etcd:/etcd, {site.layout.tls}:{site.layout.tls}:ro]", "environment:"]
         service = "".join(f"    {line}\n" for line in lines)
-        return {"/srv/app/compose.yml": f"{networks}services:\n  etcd:\n{service}{variables}", "/srv/app/common.env": "TZ=UTC\n"}
+        return {
+            "/srv/app/compose.yml": f"{networks}services:\n  etcd:\n{service}{variables}",
+            "/srv/app/common.env": "TZ=UTC\n",
+        }
 
     by_hand(site, form, f"{COMPOSE} up -d")
 

@@ -23,20 +23,28 @@ LIFE = [
     rf"process (sshd\S* of .*|.* of (writer-\d+|busy|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
 # The helper, the results that it keeps, and the notes on running processes.
-RECORDS = [r"(/root|/home/\w+)/\.cache(/quorate.*)?", r"/(var/tmp|tmp|dev/shm)/quorate-\w+(/.*)?", "/run/quorate-[^/]*"]
+RECORDS = [
+    r"(/root|/home/\w+)/\.cache(/quorate.*)?",
+    r"/(var/tmp|tmp|dev/shm)/quorate-\w+(/.*)?",
+    "/run(/systemd/system)?/quorate-[^/]*",
+]
 
 AREAS = {
     "lock": "key quorate/lock.*",
     "process": r"unit (etcd|{unit})\.service|process .* of (etcd|{unit})\.service .*|/run/etcd(/started)?"
     r"|process (etcd|conmon|containerd-shim|pause) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
-    "way-back": UNITS + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?|" + UNITS + r"\.control(/{unit}\.service.*)?",
+    "way-back": UNITS
+    + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?|"
+    + UNITS
+    + r"\.control(/{unit}\.service.*)?",
     "settings": r"({files})(\.before-[\w.-]+|\.[\d.@:-]+~)?|/etc/etcd(/[^/]*)?|/etc/profile\.d/etcdctl\.sh"
     rf"|{UNITS}/([\w.-]+\.wants/)?(etcd2?|{{unit}})\.service(\.d{BELOW}|\.before-\w+|\.[\d.@:-]+~)?"
     r"|/etc/rc.\.d/\w+etcd|/var/backups/etcd\.json\.before-\w+|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
     "certificates": rf"{{tls}}{BELOW}|/etc/etcd(/[^/]*\.(crt|key).*)?|.*/etcd_certificates\.prom",
-    "data": r"{parent}|{data}(/member.*|/wal.*|/\.aside.*|/\.restored|\.[\w-]+-\d+T\d+Z?.*)?",
+    "data": r"{parent}|{data}(/member.*|/wal.*|/\.aside.*|/?\.restored(/.*)?|\.[\w-]+-\d+T\d+Z?.*)?",
     "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"
     r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd|/usr/(share|lib/systemd)/.*etcd.*",
+    "mark": r"{data}/member/\.identity",
     "members": "its members",
     "logins": "its users|its roles",
     "alarms": "its alarms",
@@ -72,7 +80,14 @@ DECLARED = {
     "ssh run": f"{RESTARTING} settings certificates data clients",
     "etcdctl": "keys members alarms",
 }
-OF_OPTIONS = {"--compact": "history", "--clear-alarm": "history", "--every": "lock timer", "data-dir=": "keys history identity"}
+OF_OPTIONS = {
+    "--compact": "history",
+    "--clear-alarm": "history",
+    "--every": "lock timer",
+    "--accept-data": "mark",
+    "apt-get": "programs",
+    "data-dir=": "keys history identity",
+}
 
 
 def declared(command: str) -> set[str]:

@@ -336,7 +336,9 @@ class Trial:
                 )
 
 
-def judge_events(site: Site, operator: Operator, on_begin: Callable[[Event], None], on_fault: Callable[[Event], None]) -> None:
+def judge_events(
+    site: Site, operator: Operator, on_begin: Callable[[Event], None], on_fault: Callable[[Event], None]
+) -> None:
     """Ends with an `Ending`, unless all is right. A change without a right counts more than any other."""
     skipped = []
     try:

@@ -38,7 +38,9 @@ class Operation:
     has_steps: bool = False  # it prints the steps of a plan
     spares: int = 0  # the hosts that it needs for new members
     grows: int = 0  # the voters that it adds
-    changes: str = "^$"  # a pattern for what it is meant to change beside the areas of its commands, and for files of others
+    changes: str = (
+        "^$"  # a pattern for what it is meant to change beside the areas of its commands, and for files of others
+    )
     takes_over: str = "^$"  # a pattern for those that it may give another owner or mode
     becomes: dict[str, str] = field(default_factory=dict)  # the parts of the world that it changes
     moves_primary: bool = False

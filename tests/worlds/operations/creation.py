@@ -141,11 +141,35 @@ def purge_and_return(site: Site, operator: Operator) -> None:
 @operation(1, needs=WITH_ANY_CLIENT)
 def each_tag(site: Site, operator: Operator) -> None:
     operator.shows("etcd.yml --list-tags", "etcd_cert_issue")
-    for tag in "assert install check dir config conf cert cert_issue cert_copy env launch register".split():
+    for tag in [
+        "assert",
+        "install",
+        "check",
+        "dir",
+        "config",
+        "conf",
+        "cert",
+        "cert_issue",
+        "cert_copy",
+        "env",
+        "launch",
+        "register",
+    ]:
         operator.request(f"{CONVERGE} -t etcd_{tag}")
     if site.databases:
-        for tag in (
-            "assert install config cert cert_issue cert_copy conf launch vip vip_install vip_config vip_launch".split()
-        ):
+        for tag in [
+            "assert",
+            "install",
+            "config",
+            "cert",
+            "cert_issue",
+            "cert_copy",
+            "conf",
+            "launch",
+            "vip",
+            "vip_install",
+            "vip_config",
+            "vip_launch",
+        ]:
             operator.again(f"pgsql.yml -t pg_{tag}")
             expect("ok=" in operator.printed, "no task has that tag")

@@ -60,14 +60,24 @@ def slip(dice: random.Random, texts: dict[str, str]) -> tuple[str, str]:
 def serves_its_data(site: Site, host: str) -> bool:
     """And it can be reached where the member list says."""
     has_data = site.ask("--dial-timeout=1s --command-timeout=1s get /app/0", host).stdout
-    return bool(has_data and site.url(host).partition(":")[2] in site.ask("member list", host).stdout) and (len(site.hosts) == 1 or not site.try_on(host, f"curl -f {site.peer_url(host)}/version").returncode)
+    return bool(has_data and site.url(host).partition(":")[2] in site.ask("member list", host).stdout) and (
+        len(site.hosts) == 1 or not site.try_on(host, f"curl -f {site.peer_url(host)}/version").returncode
+    )
 
 
 def restart_by_hand(site: Site, host: str) -> None:
-    site.try_on(host, "set +e; rm -f /etc/systemd/system/$UNIT.service.d/zz-quorate* -r /etc/systemd/system.control; systemctl stop $UNIT; start")
+    site.try_on(
+        host,
+        "set +e; rm -f /etc/systemd/system/$UNIT.service.d/zz-quorate* -r /etc/systemd/system.control; systemctl stop $UNIT; start",
+    )
 
 
-@operation(1, needs=plain(origin="mixed|pgdg|flags|variables", size="1|3", login="none", clients="none"), changes="its members", interrupts=True)
+@operation(
+    1,
+    needs=plain(origin="mixed|pgdg|flags|variables", size="1|3", login="none", clients="none"),
+    changes="its members",
+    interrupts=True,
+)
 def edit_at_random(site: Site, operator: Operator) -> None:
     host, dice = site.hosts[-1], random.Random(f"{site.world} {len(site.confirmed)}")
     texts = {path: site.run([host], f"cat {path}") for path in site.files if re.search("etcd|store", path)}
@@ -101,7 +111,9 @@ def edit_at_random(site: Site, operator: Operator) -> None:
 def edit_for_a_container(site: Site, operator: Operator) -> None:
     host, file = site.hosts[-1], "/etc/etcd/etcd.conf"
     site.run([host], f"{START_PROGRAM}; sed -i 's,http://127.0.0.1:2381,{TAKEN},' {file}")
-    operator.fails(f"restart {host} -e etcd_launch_timeout=20{consent(site)}", "listen-metrics-urls.*in use.*serves again")
+    operator.fails(
+        f"restart {host} -e etcd_launch_timeout=20{consent(site)}", "listen-metrics-urls.*in use.*serves again"
+    )
     expect(site.all_write(), "the member is down")
     operator.shows("status", f"{file}.not-applied", status=10)
     holds(site, [host], f"grep {TAKEN} {file}.not-applied; rm {file}.not-applied; {engine(site.world)} ps | grep etcd")
@@ -118,7 +130,7 @@ def edit_for_a_container(site: Site, operator: Operator) -> None:
 def add_under_restrictions(site: Site, operator: Operator) -> None:
     """The members accept only peers with one name, and no revoked client. A new member has to do the same."""
     must(
-        site.lab.shell("""cd ../tls; touch index; printf '%s\\n' [ca] default_ca=ca database=index default_md=sha256 >ca.conf
+        site.lab.shell("""cd ../tls; touch index; echo 01 >number; printf '%s\\n' [ca] default_ca=ca database=index crlnumber=number default_md=sha256 >ca.conf
         ca() { openssl ca -config ca.conf -cert ca.crt -keyfile ca.key "$@"; }
         openssl req -newkey rsa:2048 -nodes -subj /CN=left -keyout left.pem | openssl x509 -req -CA ca.crt -CAkey ca.key >left.crt
         cat left.crt >>left.pem; ca -revoke left.crt; ca -gencrl -crldays 90 | openssl crl -outform der -out revoked""")

@@ -66,4 +66,9 @@ class Loop(unittest.TestCase):
 
 class Counting(unittest.TestCase):
     def test_two_writers_wait_side_by_side(self):
-        self.assertEqual(writer.Pulse("tick-1 tick-1 tick-1 ok tick-1 tick-2 tick-1 tick-2 ok".split()).longest_wait, 1)
+        self.assertEqual(
+            writer.Pulse(
+                ["tick-1", "tick-1", "tick-1", "ok", "tick-1", "tick-2", "tick-1", "tick-2", "ok"]
+            ).longest_wait,
+            1,
+        )

@@ -97,7 +97,7 @@ mod tests {
             fs::write(at(file), file).unwrap();
         }
 
-        pack(&Places::at(&at("old"), Some(&at("log")))).unwrap();
+        pack(&Places::at(&at("old"), Some(&at("log"))), None).unwrap();
         fs::rename(at("old.tar"), at("new.tar")).unwrap();
         let new = Places::at(&at("new"), Some(&at("other")));
         unpack(&new).and_then(|()| arrive(&new)).unwrap();
