@@ -90,7 +90,9 @@ class Cluster(Site):
         self.writes_each = 1  # the writer gets through at each such tick, or never
         self.ticks, self.answers_as = 0, "1"
         self.checks_passwords = True
-        self.rest, self.written, self.leases = {"its oldest revision": "0"}, set(), {}
+        self.rest = {"its oldest revision": "0"}
+        self.written: set[str] = set()
+        self.leases: dict[str, int] = {}
         self.files = {SETTINGS, NOTES}
         for host in self.hosts:
             for name in SETTINGS, NOTES, "etc/motd", "etc/fstab", "app/etcdctl", "pid":

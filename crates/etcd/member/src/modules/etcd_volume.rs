@@ -67,7 +67,8 @@ impl Module for EtcdVolume {
         let is_due = match action {
             "empty" => !spares_data || places.has_separate_log(),
             "join" => !places.has_data(),
-            "arrive" => places.data.join(archive::UNPACKED).exists(),
+            // in a plan, nothing has been unpacked
+            "arrive" => places.data.join(archive::UNPACKED).exists() || ctx.check && !places.has_data(),
             _ => true,
         };
         if ctx.check || !is_due {
