@@ -18,7 +18,7 @@ LIFE = [
     f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
     "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
-    "/var/lib/(sudo|systemd)/.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
+    "/var/lib/(sudo|systemd)/.*|.*/[.]kube/cache.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
     rf"process (sshd\S* of .*|.* of (writer-\d+|busy|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
@@ -32,7 +32,7 @@ RECORDS = [
 AREAS = {
     "lock": "key quorate/lock.*",
     "process": r"unit (etcd|{unit})\.service|process .* of (etcd|{unit})\.service .*|/run/etcd(/started)?"
-    r"|process (etcd|conmon|containerd-shim|pause) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
+    r"|process (etcd|conmon|containerd-shim|pause|catatonit) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
     "way-back": UNITS
     + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?|"
     + UNITS
@@ -41,7 +41,7 @@ AREAS = {
     rf"|{UNITS}/([\w.-]+\.wants/)?(etcd2?|{{unit}})\.service(\.d{BELOW}|\.before-\w+|\.[\d.@:-]+~)?"
     r"|/etc/rc.\.d/\w+etcd|/var/backups/etcd\.json\.before-\w+|/etc/needrestart/conf\.d/quorate-\w+\.conf|/etc/kubernetes/(manifests/)?\.?etcd\.yaml.*",
     "certificates": rf"{{tls}}{BELOW}|/etc/etcd(/[^/]*\.(crt|key).*)?|.*/etcd_certificates\.prom",
-    "data": r"{parent}|{data}(/member.*|/wal.*|/\.aside.*|/?\.restored(/.*)?|\.[\w-]+-\d+T\d+Z?.*)?",
+    "data": r"/srv/volumes/.*|{parent}|{data}(/member.*|/wal.*|/\.aside.*|/?\.restored(/.*)?|\.[\w-]+-\d+T\d+Z?.*)?",
     "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"
     r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd|/usr/(share|lib/systemd)/.*etcd.*",
     "mark": r"{data}/member/\.identity",
@@ -103,8 +103,9 @@ def declared(command: str) -> set[str]:
 def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
     """Members that Quorate adds to a cluster of others may have its own directory."""
     layout = site.layout
+    data = "/srv/volumes/etcd-.(?:/data)?" if site.world.has_pods else re.escape(layout.data)
     values = {
-        "data": f"(?:{re.escape(layout.data)}|/data/etcd|/mnt/disk(?:/data)?)",
+        "data": f"(?:{data}|/data/etcd|/mnt/disk(?:/data)?)",
         "parent": f"(?:{re.escape(layout.data.rpartition('/')[0])}|/data)",
         "tls": re.escape(layout.tls),
         "unit": layout.unit,
