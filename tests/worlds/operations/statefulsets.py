@@ -65,8 +65,10 @@ def leave_to_git(_: Site, operator: Operator) -> None:
 def edit_the_template(site: Site, operator: Operator) -> None:
     """With OnDelete, the mistake reaches a pod only at its restart."""
     assert isinstance(site, Pods)
-    site.run(site.hosts[:1], "systemctl kill -s STOP heal; echo >>commits; echo >>commits; echo >>commits")
-    site.kubectl("""patch sts etcd -p '{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}'""")
+    if site.update_strategy != "OnDelete":
+        site.update_strategy = "OnDelete"
+        site.commit()
+    site.run(site.hosts[:1], "systemctl kill -s STOP heal; echo >>commits; echo >>commits")
     site.kubectl("set env sts/etcd ETCD_MAX_WALS=many")
 
     operator.fails("restart -e etcd_pod_timeout=45", "max-wals: not set in its process.*serves again")
