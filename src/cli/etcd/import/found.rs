@@ -698,7 +698,11 @@ mod tests {
         let flags = with_flags("--peer-crl-file=/crl --peer-cert-allowed-cn=a --raft-read-timeout=9s");
         let kept = [r#"{ crl-file: "/crl", allowed-cn: "a" }"#, r#"raft-read-timeout: "9s""#];
         assert_has(&inventory(flags, "a"), &kept, &["do not get"]);
-        assert_has(&inventory(unit("name: a\nPeerTLSInfo: {CRLFile: /crl, AllowedCN: a}"), "a"), &kept[..1], &[]);
+        assert_has(
+            &inventory(unit("name: a\nPeerTLSInfo: {CRLFile: /crl, AllowedCN: a}"), "a"),
+            &kept[..1],
+            &[],
+        );
 
         let file = unit("name: a\npeer-transport-security:\n  allowed-hostname: [etcd.example]\n");
         assert_has(&inventory(file, "a"), &[r#"{ allowed-hostname: ["etcd.example"] }"#], &[]);

@@ -47,11 +47,17 @@ pub(super) async fn pod(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, Task
     }
 
     let state = session.args.text("state");
-    let former = if ["restarted", "started"].contains(&state) { pod.set.former(&pod.name).await.map_err(failure)? } else { None };
+    let former = if ["restarted", "started"].contains(&state) {
+        pod.set.former(&pod.name).await.map_err(failure)?
+    } else {
+        None
+    };
     if let Some(former) = former.as_ref().filter(|_| state == "restarted") {
         let doubt = if former.can_return { "" } else { ". There is no way back, since its image changes" };
         let changes = former.differences.join("; ").replace(char::is_control, " ");
-        context.run.emit(Event::Warning(format!("{}: this restart changes etcd: {changes}{doubt}", call.host)));
+        context
+            .run
+            .emit(Event::Warning(format!("{}: this restart changes etcd: {changes}{doubt}", call.host)));
     }
     if call.check {
         return Ok(dict! {"changed" => true});
