@@ -161,9 +161,12 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
                 let cure = cure::of_settings(trials, &next, running, &refusal.words);
                 Ok(Trial::Refused(Refusal { cure, ..refusal }))
             }
-            // `set` may change one URL after another
+            // `set` may change one URL after another, and other data is tried without any
             Trial::Starts => {
-                match running.filter(|_| wishes.files.is_none()).and_then(|it| it.loses_port(&next)) {
+                match running
+                    .filter(|_| wishes.files.is_none() && wishes.copy_of.is_none())
+                    .and_then(|it| it.loses_port(&next))
+                {
                     Some(why) => Ok(foreseen(why)),
                     None => trials.data(&next, running, wishes),
                 }
