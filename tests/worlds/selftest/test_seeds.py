@@ -19,8 +19,9 @@ class Seeds(unittest.TestCase):
         left, dice = set(KINDS), random.Random(1)
         # the same worlds on each machine
         with mock.patch.dict(OF_WORLD, release={"packaged": 2, "3.5": 4}):
-            for origin in sorted(ORIGINS, key=lambda name: -ORIGINS[name].weight):
-                worlds = candidates(dice, origin)
+            # the candidates of one seed may lack the world of the most demanding events
+            for origin in 4 * sorted(ORIGINS, key=lambda name: -ORIGINS[name].weight):
+                worlds = candidates(dice, origin) if left & set(ORIGINS[origin].events or KINDS) else []
                 left = {name for name in left if not meeting(name, worlds)}
         self.assertEqual(left, set())
 
