@@ -10,7 +10,7 @@ from hosts import APP, Site
 
 BELOW = "(/.*)?"
 UNITS = "/etc/systemd/system"
-OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|coredns)"
+OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|kube-scheduler|kube-controller|coredns)"
 
 # What changes while nobody runs a command, or at each login.
 LIFE = [
@@ -18,7 +18,7 @@ LIFE = [
     f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
     "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
-    "/var/lib/(sudo|systemd)/.*|.*/[.]kube/cache.*|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
+    "/var/lib/(sudo|systemd)/.*|.*/[.]kube(/cache.*)?|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
     rf"process (sshd\S* of .*|.* of (writer-\d+|busy|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
