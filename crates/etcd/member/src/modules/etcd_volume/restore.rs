@@ -9,9 +9,8 @@ use crate::examiner::shared::unit_properties;
 use quorate_module::args::Args;
 use quorate_module::{Ctx, Failure, Outcome};
 use quorate_system::users;
-use sha2::{Digest as _, Sha256};
 use std::fs::{self, File, Permissions};
-use std::io::{self, BufRead as _, BufReader};
+use std::io;
 use std::os::unix::fs::{PermissionsExt as _, lchown};
 use std::path::{Path, PathBuf};
 
@@ -106,12 +105,7 @@ fn raising(tool: &Tool<'_>, bump: &str) -> Result<Vec<String>, Failure> {
 }
 
 fn sha256(path: &str) -> io::Result<String> {
-    let (mut file, mut hash) = (BufReader::with_capacity(1 << 20, File::open(path)?), Sha256::new());
-    while !file.fill_buf()?.is_empty() {
-        hash.update(file.buffer());
-        file.consume(file.buffer().len());
-    }
-    Ok(hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat())
+    Ok(quorate_protocol::hex(&quorate_backups::file::sha256(File::open(path)?, &|_| {})?))
 }
 
 /// `USER:GROUP`, or one name or number for both. An empty group is that of the user.
