@@ -119,10 +119,17 @@ impl Operation {
 
             let shape = CommonArgs::from_arg_matches(&matches).map_err(CommandError::usage)?;
             let is_real = mode == Mode::Play && !shape.check;
-            match self.without_project {
+            let result = match self.without_project {
                 Some(purpose) => hosted::run(&matches, shape, purpose, is_real, act),
                 None => act(shape),
+            };
+
+            if self.name == "set" {
+                let typed: Vec<String> =
+                    matches.get_many(POSITIONAL).into_iter().flatten().cloned().collect();
+                return Ok(super::set::exit_status(&typed, result));
             }
+            result
         })
     }
 

@@ -52,8 +52,20 @@ pub(crate) fn only(words: &[String]) -> Option<u8> {
     (name == "set" && has(&["--only"]) && !has(&["-h", "--help"])).then(|| {
         let parsed =
             crate::cli::parsed_with(<Args as clap::CommandFactory>::command(), rest, &["events", "junit"]);
-        crate::cli::run(parsed, |args: Args| set(Args { yes: args.yes && !is_plan, ..args }))
+        crate::cli::run(parsed, |args: Args| {
+            let typed = args.settings.clone();
+            Ok(exit_status(&typed, set(Args { yes: args.yes && !is_plan, ..args })))
+        })
     })
+}
+
+/// A name that Quorate does not know is a wrong argument, unless the installed etcd has accepted it.
+pub(super) fn exit_status(typed: &[String], result: Result<u8, CommandError>) -> u8 {
+    let ended = result.unwrap_or_else(|error| error.report(false));
+    let has_unknown =
+        Setting::parse_for_member(&typed.join(",")).is_ok_and(|all| all.iter().any(Setting::is_unknown));
+    let was_refused = [status::CANNOT_START, status::UNREACHABLE, status::REFUSED].contains(&ended);
+    if has_unknown && was_refused { status::USAGE } else { ended }
 }
 
 fn set(mut args: Args) -> Result<u8, CommandError> {

@@ -79,6 +79,11 @@ impl Setting {
         Self { name: name.to_owned(), value: value.into() }
     }
 
+    /// Whether only the installed etcd can tell that there is such a setting.
+    pub fn is_unknown(&self) -> bool {
+        !self.value.is_empty() && known(&self.name).is_none()
+    }
+
     /// Changes as settings.
     pub fn all(changes: Changes) -> Vec<Self> {
         changes.into_iter().map(|(name, value)| Self { name, value: value.unwrap_or_default() }).collect()

@@ -178,6 +178,9 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
 
 /// Asks the program of the next start whether it reads these settings. The refusal names one that it would ignore.
 pub(crate) fn reading(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>, names: &[String]) -> Trial {
+    if names.is_empty() {
+        return Trial::NotNeeded;
+    }
     conclude(ctx, |trials| {
         let next = member.next_launch(ctx, wishes, trials.scratch.path())?;
         let attempt = trials.attempt(&next);

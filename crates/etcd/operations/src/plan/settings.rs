@@ -123,6 +123,14 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
     if !turns.is_empty() {
         report.push(format!("restart {}, one after another", turns.join(", ")));
         report.push("if another tool writes these files, change the setting there, too".to_owned());
+        let for_all: Vec<String> =
+            settings.iter().filter(|it| !it.name.ends_with("-urls")).map(as_variable).collect();
+        if !for_all.is_empty() {
+            report.push(format!(
+                "if you keep an inventory, put {} there, for members that you add",
+                for_all.join(", ")
+            ));
+        }
         if session.args.nonempty("confirm") != Some(name) {
             confirm = format!("etcd_set={name}");
             let option = if context.run.summary.ends_with_command() {
