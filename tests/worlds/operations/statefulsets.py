@@ -73,9 +73,13 @@ def edit_the_template(site: Site, operator: Operator) -> None:
 
     operator.fails("restart -e etcd_pod_timeout=45", "max-wals: not set in its process.*serves again")
     expect(soon(site.all_write), "a member takes no write")
-    operator.shows("status", status=10)
+    operator.shows("status", "runs with its former settings", status=10)
 
-    site.kubectl("set env sts/etcd ETCD_MAX_WALS-")
+    site.kubectl("create configmap tuning --from-literal=ETCD_MAX_WALS=7")
+    site.kubectl("set env sts/etcd --from=configmap/tuning")
     operator.request("sync")
     expect(soon(site.all_write), "a member takes no write")
+
+    site.kubectl("""patch configmap tuning -p '{"data": {"ETCD_MAX_WALS": "8"}}'""")
+    operator.shows("plan restart", "no way back from the change of configmaps/tuning")
     site.run(site.hosts[:1], "systemctl kill -s CONT heal")

@@ -430,7 +430,9 @@ fn code_of(reason: &Reason) -> &'static str {
         Reason::NoAnswer(_) => "host-down",
         Reason::FoundsAlone(_) => "founds-alone",
         Reason::Unexamined(_) => "no-ssh",
-        Reason::Pods(quorate_planner::PodTrouble::Held(_)) => "pod-held",
+        Reason::Pods(quorate_planner::PodTrouble::Held(_) | quorate_planner::PodTrouble::FellBack(_)) => {
+            "pod-held"
+        }
         Reason::Pods(quorate_planner::PodTrouble::Damaged(_)) => "data-damaged",
         Reason::Pods(quorate_planner::PodTrouble::NotReady { .. }) => "pod-not-ready",
         Reason::Pods(_) => "statefulset",

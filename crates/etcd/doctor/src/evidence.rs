@@ -9,6 +9,7 @@ use quorate_host::excerpt::{is_complaint, last_distinct, printable};
 use quorate_host::log::UNRECOGNIZED;
 use quorate_host::surroundings::Line;
 use quorate_planner::facts::Health;
+use quorate_settings::trial::Trial;
 use serde::Serialize;
 
 use crate::cluster::{Cluster, Member};
@@ -63,6 +64,8 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
     lines.extend(
         member.setup.pending().into_iter().chain(member.setup.ignored()).map(|line| printable(&line)),
     );
+    lines.extend(member.state.ignored.iter().map(|line| printable(line)));
+    lines.extend(unrecognized(member));
     lines.extend(member.state.unused.iter().map(|path| {
         format!("{path} has settings, but the {} does not read it", member.setup.launcher_name())
     }));
@@ -71,7 +74,9 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
         if crate::setup::is_loopback(&peer) && seen.members.len() > 1 {
             lines.push(format!("its peer URL is {peer}, which no other host can reach"));
         }
-        lines.extend(unrecognized(member));
+        if cluster.is_down(member) && member.last_error().is_some() && member.trial == Trial::Starts {
+            lines.push("a trial start works with its settings, without its data and its network".to_owned());
+        }
         let proxies = &member.state.proxies;
         lines.extend((!proxies.is_empty()).then(|| {
             printable(&format!("its process has {}, which count for its peers, too", proxies.join(", ")))

@@ -103,6 +103,9 @@ pub struct PodReport {
     pub is_held: bool,
     /// The member runs in another pod meanwhile.
     pub has_substitute: bool,
+    /// That pod has its former definition, since it did not serve with the present one.
+    #[serde(default)]
+    pub fell_back: bool,
     /// Nothing is known about its data.
     pub is_unread: bool,
     /// Its log says that its data is that of a removed member.

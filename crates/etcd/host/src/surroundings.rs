@@ -38,6 +38,9 @@ pub struct Surroundings {
     pub proxies: Vec<String>,
     /// Files with settings at the usual places that its unit does not read, and that are newer than those which it reads.
     pub unused: Vec<String>,
+    /// Sentences about what systemd ignores in the files of its unit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
     pub listeners: Vec<Listener>,
     pub addresses: Vec<IpAddr>,
     pub has_chrony: bool,
@@ -65,6 +68,7 @@ impl Surroundings {
             newer: Vec::new(),
             proxies: Vec::new(),
             unused: Vec::new(),
+            ignored: Vec::new(),
             listeners: Vec::new(),
             addresses: Vec::new(),
             has_chrony: false,

@@ -101,6 +101,8 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
     let store = data.first().map(|data| Path::new(data).join("member/snap/db"));
     let runtime = wanted.runtime;
     let own = wanted.sources.iter().chain(&wanted.reads).chain(&wanted.program);
+    let local: Vec<String> =
+        wanted.sources.iter().filter(|path| path.starts_with("/etc/")).cloned().collect();
     std::thread::scope(|scope| {
         let load = scope.spawn(|| {
             wanted
@@ -115,6 +117,11 @@ fn surroundings(ctx: &Ctx, wanted: &Measuring) -> Surroundings {
             proxies: wanted.pid.map(|pid| network::proxies(Process(pid))).unwrap_or_default(),
             unused: if runtime == Some(Runtime::Systemd) {
                 files::unused(&wanted.sources)
+            } else {
+                Vec::new()
+            },
+            ignored: if runtime == Some(Runtime::Systemd) {
+                files::ignored_by_systemd(ctx, &wanted.name, &local)
             } else {
                 Vec::new()
             },

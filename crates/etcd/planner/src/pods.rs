@@ -32,6 +32,7 @@ pub struct SetFacts {
 #[expect(missing_docs, reason = "the sentence of each variant explains it and its fields")]
 pub enum PodTrouble {
     Held(String),
+    FellBack(String),
     Waits { host: String, why: String },
     NotReady { host: String, why: String },
     Apart(Vec<String>),
@@ -57,6 +58,10 @@ impl fmt::Display for PodTrouble {
             Self::Held(host) => {
                 format!("a run of Quorate holds the pod of {host}. If that run was interrupted, the same command finishes it")
             }
+            Self::FellBack(host) => format!(
+                "etcd of {host} runs with its former settings in a substitute, since it did not serve with those of its \
+                 StatefulSet: correct these first"
+            ),
             Self::Waits { host, why } => format!("Kubernetes does not run the member of {host}: {why}"),
             Self::NotReady { host, why } => format!("the pod of {host} is not ready, so its Service sends no client to it: {why}"),
             Self::Apart(hosts) => format!(
@@ -116,6 +121,7 @@ impl PodTrouble {
     pub(crate) fn hosts(&self) -> Vec<String> {
         match self {
             Self::Held(host)
+            | Self::FellBack(host)
             | Self::Waits { host, .. }
             | Self::NotReady { host, .. }
             | Self::LosesData(host) => vec![host.clone()],
@@ -133,7 +139,12 @@ impl PodTrouble {
     pub(crate) fn is_acute(&self) -> bool {
         matches!(
             self,
-            Self::Held(_) | Self::Waits { .. } | Self::NotReady { .. } | Self::Apart(_) | Self::Damaged(_)
+            Self::Held(_)
+                | Self::FellBack(_)
+                | Self::Waits { .. }
+                | Self::NotReady { .. }
+                | Self::Apart(_)
+                | Self::Damaged(_)
         )
     }
 
@@ -156,7 +167,7 @@ impl PodTrouble {
                         .advice(Some("if the data is lost"), Cure::Restore(state.inventory.snapshot.clone())),
                 ];
             }
-            Self::Held(_) if state.quorum => (None, Request::SYNC),
+            Self::Held(_) | Self::FellBack(_) if state.quorum => (None, Request::SYNC),
             Self::Apart(_) if !state.quorum => (None, Request::SHOW_RECOVERY),
             Self::Apart(_) if state.hosts.iter().all(is_unused) => (None, Request::SYNC),
             Self::Apart(hosts) if has_data => (
@@ -181,6 +192,9 @@ impl<'a> Host<'a> {
     /// Why Kubernetes does not run its member.
     fn why_idle(&self) -> Option<PodTrouble> {
         let pod = self.pod()?;
+        if pod.fell_back && self.process == Process::Running {
+            return Some(PodTrouble::FellBack(self.name()));
+        }
         if pod.is_held || pod.has_substitute {
             return Some(PodTrouble::Held(self.name()));
         }

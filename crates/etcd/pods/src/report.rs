@@ -3,6 +3,7 @@
 use quorate_host::member::{DataFacts, Definition as Defined, MemberReport, NextStart, PodReport, Process};
 use quorate_pki::chain;
 
+use crate::way_back::FELL_BACK;
 use crate::{Definition, Error, Pod, Result, Set, stand_in};
 
 /// A container that has run for fewer seconds may be about to end again.
@@ -94,6 +95,9 @@ impl Set {
             is_held,
             is_removed,
             last_line,
+            fell_back: pod
+                .as_ref()
+                .is_some_and(|pod| pod.json["metadata"]["annotations"][FELL_BACK].is_string()),
             has_substitute: pod.is_some_and(|pod| pod.name() == stand_in::substitute(name)),
             is_unread: !is_empty && damage.is_none(),
             loses_data: member.data().is_some()

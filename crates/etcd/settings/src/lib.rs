@@ -41,13 +41,20 @@ pub fn is_plain(value: &str) -> bool {
 }
 
 /// A sentence for each setting that differs between a process and its next start.
-pub fn differences(running: &Settings, next: &Settings) -> Vec<String> {
+pub fn differences(running: &Settings, next: &Settings) -> std::collections::BTreeMap<String, String> {
     let names: std::collections::BTreeSet<&String> = running.keys().chain(next.keys()).collect();
     let sentence = |name: &String| {
         let [now, then] = [running, next]
             .map(|all| all.get(name).filter(|it| !it.is_empty()).map_or("not set", String::as_str));
         (now != then && !name.contains("password"))
-            .then(|| format!("{name}: {now} in its process, and {then} in its files"))
+            .then(|| (name.clone(), format!("{name}: {now} in its process, and {then} in its files")))
     };
     names.into_iter().filter_map(sentence).collect()
+}
+
+/// The same without the settings that only a member without data reads.
+pub fn changed_by_restart(running: &Settings, next: &Settings) -> std::collections::BTreeMap<String, String> {
+    let mut all = differences(running, next);
+    all.retain(|name, _| !name.starts_with("initial-cluster"));
+    all
 }

@@ -12,7 +12,7 @@ impl Setup {
         // A script may compute any setting.
         let is_plain = self.launcher.commands.len() == 1 && self.launcher.runtime == Runtime::Systemd;
         let Some(running) = self.running.as_ref().filter(|_| is_plain) else { return Vec::new() };
-        quorate_settings::differences(running, self.next.settings())
+        quorate_settings::differences(running, self.next.settings()).into_values().collect()
     }
 
     /// What etcd does not read, since it has a configuration file.

@@ -117,6 +117,29 @@ pub(super) fn unused(sources: &[String]) -> Vec<String> {
     USUAL_FILES.map(str::to_owned).into_iter().filter(is_unused).collect()
 }
 
+/// Sentences about the lines of these files that systemd ignores, and about drop-ins of the unit that it does not read.
+pub(crate) fn ignored_by_systemd(ctx: &Ctx, unit: &str, files: &[String]) -> Vec<String> {
+    let unit = format!("{}.service", unit.trim_end_matches(".service"));
+    let mut all = Vec::new();
+
+    if files.iter().any(|path| path.contains("/systemd/")) {
+        let command = ctx.command(["systemd-analyze", "verify", "--man=no", "--", &unit]);
+        let printed = ctx.run(&command.timeout(std::time::Duration::from_secs(10)));
+        let printed = printed.map(|output| output.stderr_text()).unwrap_or_default();
+        let own = printed.lines().filter(|line| files.iter().any(|path| line.starts_with(path)));
+        all.extend(own.take(3).map(|line| format!("systemd says: {line}")));
+    }
+
+    // Copies such as `x.conf.bak` are meant to be ignored.
+    for path in super::entries(Path::new(&format!("/etc/systemd/system/{unit}.d"))) {
+        let path = path.to_string_lossy();
+        if !path.contains(".conf") && !path.contains("quorate") && text(&*path).contains("[Service]") {
+            all.push(format!("systemd does not read {path}, since its name does not end with .conf"));
+        }
+    }
+    all
+}
+
 /// The files that were written after a process had started.
 pub(crate) fn newer<'a>(paths: impl Iterator<Item = &'a String>, process: super::Process) -> Vec<String> {
     let Some(started) = process.started_exactly() else { return Vec::new() };

@@ -27,7 +27,6 @@ use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_settings::trial::Trial;
 use std::path::Path;
-use std::time::Duration;
 
 /// The `etcd_fallback` module.
 pub struct EtcdFallback;
@@ -140,9 +139,14 @@ impl WayBack<'_> {
             former.process = present.unwrap_or_default();
             former.is_fallback |= is_in_use;
             former.container = self.member.spec().map(Definition::of);
-            former.differences = self.differences(&former, warns);
+            let (next, newer) = self.as_written(&former);
+            former.differences = self.differences(&former, &next, &newer, warns);
             if !ctx.check {
                 former.store(self.name)?;
+                // A later edit replaces the one that was not applied.
+                for path in newer.iter().filter(|_| former.container.is_some()) {
+                    std::fs::remove_file(format!("{path}{NOT_APPLIED}")).ok();
+                }
             }
 
             outcome = outcome.with("differences", crate::examiner::view(&former.differences));
@@ -170,7 +174,8 @@ impl WayBack<'_> {
         Ok(outcome)
     }
 
-    fn differences(&self, former: &Former, explains: bool) -> Vec<String> {
+    /// The next start without a way back, and those of its files that are newer than the process.
+    fn as_written(&self, former: &Former) -> (StartSettings, Vec<String>) {
         let (member, own) = (&self.member, drop_in(self.name).display().to_string());
         let texts = [(own.clone(), String::new())].into();
         let next = StartSettings::exactly(
@@ -186,27 +191,29 @@ impl WayBack<'_> {
             next.sources.iter().filter(|path| **path != own).chain(&read),
             Process(former.process.0),
         );
+        (next, newer)
+    }
 
-        // A later edit replaces the one that was not applied.
-        for path in newer.iter().filter(|_| !self.ctx.check && former.container.is_some()) {
-            std::fs::remove_file(format!("{path}{NOT_APPLIED}")).ok();
-        }
-
+    fn differences(
+        &self,
+        former: &Former,
+        next: &StartSettings,
+        newer: &[String],
+        explains: bool,
+    ) -> Vec<String> {
         // A script may compute any setting, and a file may have more than settings.
         let known =
             former.settings().filter(|_| former.is_fallback || !newer.is_empty() || !next.may_compute());
-        let mut differences =
-            known.map(|now| quorate_settings::differences(&now, next.all())).unwrap_or_default();
-        // only a member without data reads these
-        differences.retain(|line| !line.starts_with("initial-cluster"));
-        let is_changed =
-            |name: &&String| differences.iter().any(|line| line.starts_with(&format!("{name}: ")));
-        let changed: Vec<String> = next.all().keys().filter(is_changed).cloned().collect();
+        let changes =
+            known.map(|now| quorate_settings::changed_by_restart(&now, next.all())).unwrap_or_default();
+        let (mut changed, mut differences): (Vec<String>, Vec<String>) = changes.into_iter().unzip();
+        changed.retain(|name| next.all().contains_key(name));
+
         if differences.is_empty() {
             differences.extend(newer.iter().map(|path| format!("{path} is newer than its process")));
         }
         if explains && !differences.is_empty() {
-            differences.extend(self.without_effect(&changed, &newer));
+            differences.extend(self.without_effect(&changed, newer));
         }
         differences.iter().map(|line| printable(line)).collect()
     }
@@ -215,19 +222,11 @@ impl WayBack<'_> {
     fn without_effect(&self, names: &[String], files: &[String]) -> Vec<String> {
         let mut all = Vec::new();
         let wishes = Wishes { version: UnitVersion::Written, ..Wishes::default() };
-        if !names.is_empty()
-            && let Trial::Refused(refusal) = reading(self.ctx, &self.member, &wishes, names)
-        {
+        if let Trial::Refused(refusal) = reading(self.ctx, &self.member, &wishes, names) {
             all.push(format!("but {}", refusal.words));
         }
 
-        if files.iter().any(|path| path.contains("/systemd/")) {
-            let words = ["systemd-analyze", "verify", "--man=no", &format!("{}.service", self.name)];
-            let printed = self.ctx.run(&self.ctx.command(words).timeout(Duration::from_secs(20)));
-            let printed = printed.map(|output| output.stderr_text()).unwrap_or_default();
-            let own = printed.lines().filter(|line| files.iter().any(|path| line.starts_with(path)));
-            all.extend(own.take(3).map(|line| format!("systemd says: {line}")));
-        }
+        all.extend(files::ignored_by_systemd(self.ctx, self.name, files));
         all
     }
 

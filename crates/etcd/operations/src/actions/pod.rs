@@ -53,7 +53,10 @@ pub(super) async fn pod(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, Task
         None
     };
     if let Some(former) = former.as_ref().filter(|_| state == "restarted") {
-        let doubt = if former.can_return { "" } else { ". There is no way back, since its image changes" };
+        let doubt = match &former.lasting[..] {
+            [] => String::new(),
+            all => format!(". There is no way back from the change of {}", all.join(" and ")),
+        };
         let changes = former.differences.join("; ").replace(char::is_control, " ");
         context
             .run
@@ -139,9 +142,12 @@ impl Work<'_> {
             self.pod.set.start(&self.pod.name, FOR_EARLIER_PODS, self.limit).await.map_err(failure)?;
         let Err(why) = Box::pin(self.wait_until_serving()).await else { return Ok(changed) };
 
-        let goes_back =
-            |former: &Former| has_served && former.can_return && !self.context.run.is_interrupted();
-        let Some(former) = self.former.take().filter(goes_back) else { return Err(failure(why)) };
+        let Some(former) = self.former.take() else { return Err(failure(why)) };
+        let why = format!("{why}. What has changed: {}", former.differences.join("; "));
+        if !has_served || !former.can_return || self.context.run.is_interrupted() {
+            return Err(failure(why));
+        }
+
         self.pod
             .set
             .go_back(&self.pod.name, &former, self.limit)
@@ -152,9 +158,8 @@ impl Work<'_> {
             Err(_) => "does not serve there either",
         };
         Err(failure(format!(
-            "{why}. What has changed: {}. It was started with its former settings in a substitute, and {result}. Correct the \
-             StatefulSet, and run quorate sync",
-            former.differences.join("; ")
+            "{why}. It was started with its former settings in a substitute, and {result}. Correct the \
+             StatefulSet, and run quorate sync"
         )))
     }
 
