@@ -37,7 +37,7 @@ pub(crate) fn all(cluster: &Cluster) -> Vec<Gap> {
                 hosts: Vec::from_iter(host),
                 what,
                 why,
-                timed_out: matches!(unread, Unread::Unfinished(_)),
+                timed_out: !matches!(unread, Unread::Unavailable(_)),
             }),
         }
     };

@@ -28,11 +28,13 @@ pub enum Unread {
     Unfinished(String),
     /// It is not possible there.
     Unavailable(String),
+    /// Its host gives no sign of life, and may be off.
+    Unanswered(String),
 }
 
 impl fmt::Display for Unread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Unfinished(why) | Self::Unavailable(why)) = self;
+        let (Self::Unfinished(why) | Self::Unavailable(why) | Self::Unanswered(why)) = self;
         f.write_str(why)
     }
 }

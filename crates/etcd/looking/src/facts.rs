@@ -12,8 +12,8 @@ use crate::senders::differing_voters;
 use futures::future::join_all;
 use quorate_etcd::observation::Alarm;
 use quorate_etcd::{MemberCondition, MemberRole, Observation, TargetMember};
-use quorate_host::Question;
 use quorate_host::question::Depth;
+use quorate_host::{Question, Reading, Unread};
 use quorate_planner::certificates::distrusts;
 use quorate_planner::facts::{MemberReport, Offer, Process, placed};
 use quorate_planner::{Facts, Release};
@@ -27,9 +27,6 @@ const POD_FACTOR: u32 = 6;
 
 /// How long a report or a preview waits for the end of an election.
 pub const SHORT_SETTLE: Duration = Duration::from_secs(3);
-
-/// The facts of a host. Otherwise the reason, unless the host may be off.
-pub(super) type Answer = Result<MemberReport, Option<String>>;
 
 /// How long to wait for facts.
 #[derive(Debug, Clone, Copy)]
@@ -113,14 +110,14 @@ pub async fn collect(
                 Box::pin(pods::facts::read_volume(context, host, answer, is_healthy(host), patience)).await;
             }
         } else if answer
-            .as_ref()
-            .is_ok_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
+            .seen()
+            .is_some_and(|it| it.process != Process::Stopped || it.data.is_some() || it.store)
             && !is_healthy(host)
             && !patience.data.is_zero()
         {
             // A report does without the check of a large store. A change must not take that for a sound one.
             let verified = examine(context, cluster, host, Depth::Data, patience.data).await;
-            if verified.is_ok() || patience.data > Patience::REPORT.data {
+            if verified.seen().is_some() || patience.data > Patience::REPORT.data {
                 *answer = verified;
             }
         }
@@ -179,21 +176,20 @@ async fn add_quotas(facts: &mut Facts, reach: &ClusterConnections) {
     }
 }
 
-fn assemble(cluster: &Cluster, seen: &Observation, hosts: &[&str], answers: &[Answer]) -> Facts {
-    let answered = hosts
-        .iter()
-        .zip(answers)
-        .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.clone().ok()?)));
-    let unexamined = hosts
-        .iter()
-        .zip(answers)
-        .filter_map(|(host, answer)| Some(((*host).to_owned(), answer.as_ref().err()?.clone()?)));
-    Facts {
+fn assemble(
+    cluster: &Cluster,
+    seen: &Observation,
+    hosts: &[&str],
+    answers: &[Reading<MemberReport>],
+) -> Facts {
+    let mut facts = Facts {
         cluster: quorate_etcd::facts::cluster_facts(seen, cluster.policy.max_lag, None),
-        hosts: answered.collect(),
-        unexamined: unexamined.collect(),
         ..Facts::default()
+    };
+    for (host, answer) in hosts.iter().zip(answers) {
+        facts.add(host, answer.clone());
     }
+    facts
 }
 
 /// The facts of one host; `None` if it does not answer, or is a pod.
@@ -207,7 +203,7 @@ pub async fn query(
     if !inventory::runtime_of(context, host).has_host() {
         return None;
     }
-    examine(context, cluster, host, depth, limit).await.ok()
+    examine(context, cluster, host, depth, limit).await.into_seen()
 }
 
 async fn examine(
@@ -216,32 +212,36 @@ async fn examine(
     host: &str,
     depth: Depth,
     limit: Duration,
-) -> Answer {
+) -> Reading<MemberReport> {
     let scope = context.scope(host);
     let question = Question { member: Some((inventory::member(&scope), depth)), ..Question::default() };
     let asked = (host.to_owned(), serde_json::to_string(&question).unwrap_or_default());
     let reports = Preview::of(context).map(|preview| &preview.reports);
-    let mut facts = if let Some(earlier) = reports.and_then(|it| it.recall(&asked)) {
-        earlier?
+    let answer = if let Some(earlier) = reports.and_then(|it| it.recall(&asked)) {
+        earlier
     } else {
         let ask = |limit| Box::pin(report::ask(context, host, question.clone(), limit));
         let report = match ask(limit).await {
             Err(report::NoReport::Slow(_)) if depth == Depth::Settings => ask(2 * limit).await,
             first => first,
         };
-        let answer =
-            report.map_err(|why| why.is_answer().then(|| cause(&why.to_string()))).and_then(|report| {
-                report.member.ok_or_else(|| Some("its data cannot be read without root".to_owned()))
-            });
+        let answer = match report.map(|report| report.member) {
+            Ok(Some(member)) => Reading::Seen(member),
+            Ok(None) => Reading::unavailable("its data cannot be read without root"),
+            Err(why) if why.is_answer() => Reading::unfinished(cause(&why.to_string())),
+            Err(why) => Reading::Unknown(Unread::Unanswered(cause(&why.to_string()))),
+        };
         reports.inspect(|it| it.note(asked, &answer));
-        answer?
+        answer
     };
+    let Reading::Seen(mut facts) = answer else { return answer };
+
     // a copy of the roles of an earlier release cannot start a new member in a unit of others
     let ability = if facts.next_start.has_separate_log { "etcd_moves_log" } else { "etcd_keeps_unit" };
     if scope.lookup("etcd_operator").is_some() && scope.lookup(ability).is_none() {
         facts.next_start.peer = None;
     }
-    Ok(match cluster.spec.members.iter().find(|it| it.host == host) {
+    Reading::Seen(match cluster.spec.members.iter().find(|it| it.host == host) {
         Some(member) => placed(facts, &member.peer),
         None => facts,
     })

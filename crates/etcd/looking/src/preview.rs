@@ -2,9 +2,10 @@
 //!
 //! **Invariant:** a task that runs for real, also in a preview (`check_mode: false`), gets no earlier answer.
 
-use super::facts::Answer;
 use crate::context::cluster::EtcdContext;
 use quorate_etcd::observe::Memory;
+use quorate_host::Reading;
+use quorate_host::member::MemberReport;
 use quorate_value::Dict;
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -44,7 +45,7 @@ impl<T: Clone> Answers<T> {
 pub struct Preview {
     members: Memory,
     /// The reports on members.
-    pub(super) reports: Answers<Answer>,
+    pub(super) reports: Answers<Reading<MemberReport>>,
     /// The results of `etcd_facts`.
     pub facts: Answers<Dict>,
     began: OnceLock<Instant>,

@@ -9,6 +9,7 @@ pub use quorate_host::member::{
     CONFIGURATION, DataFacts, Definition, Denied, LogEnd, LoggedMember, Mark, MemberReport, NextStart,
     Oddity, OtherDirectory, PodReport, Process, Room, Salvage, SalvageDoubts, SalvageSource, StoredAlarms,
 };
+use quorate_host::{Reading, Unread};
 use serde::{Deserialize, Serialize};
 
 use crate::Release;
@@ -229,6 +230,19 @@ impl ClusterFacts {
 }
 
 impl Facts {
+    /// Adds what a host has reported. Without a report, its data and its process are unknown.
+    pub fn add(&mut self, host: &str, report: Reading<MemberReport>) {
+        match report {
+            Reading::Seen(report) => {
+                self.hosts.insert(host.to_owned(), report);
+            }
+            Reading::Unknown(Unread::Unfinished(why) | Unread::Unavailable(why)) => {
+                self.unexamined.insert(host.to_owned(), why);
+            }
+            Reading::Unknown(Unread::Unanswered(_)) | Reading::Absent => {}
+        }
+    }
+
     /// The index of a host's store, if no log that it can get reaches it. Its member reads, but skips new writes until then.
     pub fn skips_until(&self, host: &str) -> Option<u64> {
         let own = self.hosts.get(host)?;

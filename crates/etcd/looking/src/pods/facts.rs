@@ -5,13 +5,13 @@
 
 use super::MemberPod;
 use crate::context::cluster::EtcdContext;
-use crate::facts::{Answer, Patience, Volumes};
+use crate::facts::{Patience, Volumes};
 use crate::reach::ClusterConnections;
 use crate::report;
 use futures::future::join_all;
 use quorate_etcd::{ClusterId, MemberCondition, Observation, SeenMember};
-use quorate_host::Question;
 use quorate_host::question::{Depth, Member};
+use quorate_host::{Question, Reading};
 use quorate_planner::facts::{DataFacts, LogEnd, MemberReport, PodReport, Process};
 use quorate_planner::{Runtime, SetFacts};
 use quorate_pods::Error;
@@ -21,13 +21,16 @@ pub async fn look(
     context: &EtcdContext,
     hosts: &[&str],
     reach: &mut ClusterConnections,
-) -> (Vec<Answer>, Observation) {
+) -> (Vec<Reading<MemberReport>>, Observation) {
     let all = reach.observe_with_cuts().await;
     let each = hosts
         .iter()
         .map(|host| of_pod(context, host, all.members.iter().find(|it| it.host.as_deref() == Some(host))));
-    let answers =
-        join_all(each).await.into_iter().map(|answer| answer.map_err(|why| Some(why.to_string()))).collect();
+    let answers = join_all(each)
+        .await
+        .into_iter()
+        .map(|answer| answer.map_or_else(|why| Reading::unfinished(why.to_string()), Reading::Seen))
+        .collect();
     // New pods that know only each other elect a leader, and may be the majority. The others have taken more writes.
     let statuses = || all.members.iter().filter_map(|it| Some((it.host.as_ref()?, it.status.as_ref()?)));
     let main: Option<ClusterId> =
@@ -79,16 +82,16 @@ async fn of_pod(
 pub(crate) async fn read_volume(
     context: &EtcdContext,
     host: &str,
-    answer: &mut Answer,
+    answer: &mut Reading<MemberReport>,
     is_healthy: bool,
     patience: Patience,
 ) {
-    let Ok(known) = answer else { return };
+    let Reading::Seen(known) = answer else { return };
     let depth = if is_healthy || patience.data.is_zero() { Depth::Settings } else { Depth::Data };
     match Box::pin(of_volume(context, host, known.clone(), depth, patience)).await {
         Ok(report) => *known = report,
         Err(_) if is_healthy && patience.volumes != Volumes::All => {}
-        Err(why) => *answer = Err(Some(why)),
+        Err(why) => *answer = Reading::unfinished(why),
     }
 }
 
