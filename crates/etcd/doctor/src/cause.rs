@@ -21,6 +21,10 @@ pub(crate) enum Cause {
         client: String,
         why: String,
     },
+    ClientSays {
+        client: String,
+        words: String,
+    },
     // a start, and what it fails on
     NoStart(Box<Cause>),
     NextStartFails(Box<Cause>),
@@ -351,6 +355,7 @@ impl Cause {
             Self::UnreadCa(_) => "unread-ca",
             Self::Unfinished => "not-examined",
             Self::RequestFails { .. } => "request-fails",
+            Self::ClientSays { .. } => "client",
             Self::Killed => "killed",
             Self::DataUnusable => "data-unusable",
             Self::Exits { .. } => "exits",

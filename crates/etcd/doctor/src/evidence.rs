@@ -123,7 +123,7 @@ fn refused_requests(member: &Member) -> Vec<String> {
     window.after.below(HANDLED).filter_map(sentence).collect()
 }
 
-fn errors(member: &Member, works: bool) -> Vec<String> {
+pub(crate) fn errors(member: &Member, works: bool) -> Vec<String> {
     // An orderly stop breaks each connection, and etcd complains of that.
     let all = member.log_since_ready();
     let last =

@@ -21,7 +21,10 @@ use std::collections::BTreeMap;
 use quorate_planner::setting::Setting;
 use quorate_planner::{Cure, Kind};
 
+use crate::cause::Cause;
 use crate::cluster::{Cluster, Member};
+use crate::evidence;
+use crate::remedies::{self, OF_ETCD};
 use crate::treatment::{Finding, Look, Step, Treat as _};
 
 pub(crate) use load::elections;
@@ -48,6 +51,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(gateway::findings(cluster));
     all.extend(later::findings(cluster));
     all.extend(clients::findings(cluster, &all));
+    all.iter_mut().for_each(|finding| add_remedy(cluster, finding));
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
     for finding in all {
@@ -74,6 +78,24 @@ pub fn settings_to_try(cluster: &Cluster) -> BTreeMap<String, Vec<Setting>> {
         }
     }
     all
+}
+
+/// For a finding that only refers to the log of a member.
+fn add_remedy(cluster: &Cluster, finding: &mut Finding) {
+    let [Step::Look { host, look: Look::Log }] = &finding.advice.steps[..] else { return };
+    let lines = match (&finding.reason, cluster.member(host)) {
+        (Cause::Exits { error }, _) => vec![error.clone()],
+        (cause, Some(member)) if cause.is_symptom() => evidence::errors(member, false),
+        _ => return,
+    };
+
+    if let Some((line, remedy)) =
+        lines.iter().rev().find_map(|line| Some((line, remedies::find(OF_ETCD, line)?)))
+    {
+        finding.evidence.extend(finding.reason.is_symptom().then(|| line.clone()));
+        finding.advice.condition =
+            Some(format!("{remedy}. Then start it again; to read the rest of its log"));
+    }
 }
 
 /// Whether two findings can be one.

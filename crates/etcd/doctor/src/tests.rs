@@ -604,8 +604,7 @@ fn only_a_reading_that_has_timed_out_is_a_finding() {
 #[test]
 fn failed_request_of_a_client_takes_the_place_of_its_symptom() {
     let mut cluster = healthy();
-    let mut trace =
-        quorate_host::clients::ClientTrace { log: Reading::Absent, notes: Vec::new(), failure: None };
+    let mut trace = quorate_host::clients::ClientTrace::new(Reading::Absent);
     trace.add_answers(&[Err("its request fails: timed out".to_owned())]);
     cluster.traces.push(("Patroni on pg".to_owned(), trace));
     cluster.clients.push(quorate_planner::clients::Fault::NoPrimary("shop".to_owned()));

@@ -164,6 +164,8 @@ pub struct TracedClient {
     pub unit: Option<String>,
     /// The file to which it logs.
     pub log: Option<String>,
+    /// The data directory of its PostgreSQL.
+    pub data: Option<String>,
     /// The name of its static pod.
     pub pod: Option<String>,
     /// Its request, if that goes over HTTP.
@@ -196,6 +198,9 @@ pub struct ClientRequest {
 pub struct ClientTrace {
     /// An [excerpt](crate::excerpt::of_log) of its log.
     pub log: crate::Reading<Vec<String>>,
+    /// The last lines of its logs, which tell about its present state.
+    #[serde(default)]
+    pub latest: Vec<String>,
     /// Sentences about its settings, and about the answers to its request.
     pub notes: Vec<String>,
     /// Why its request fails, if it does so at each of its endpoints.
@@ -203,6 +208,12 @@ pub struct ClientTrace {
 }
 
 impl ClientTrace {
+    /// From the text of its log.
+    pub fn new(log: crate::Reading<String>) -> Self {
+        let latest = log.seen().map(|text| crate::excerpt::latest(text)).unwrap_or_default();
+        Self { log: log.map(|text| crate::excerpt::of_log(&text)), latest, notes: Vec::new(), failure: None }
+    }
+
     /// Takes a sentence for each endpoint.
     pub fn add_answers(&mut self, answers: &[Result<String, String>]) {
         let sentence = |(Ok(text) | Err(text)): &Result<String, String>| crate::excerpt::printable(text);

@@ -84,6 +84,18 @@ pub fn of_log(log: &str) -> Vec<String> {
     last_distinct(lines().filter(|line| is_complaint(line) && is_about_etcd(line)).chain(last))
 }
 
+/// The last messages of a log, without stack traces and without the statements that PostgreSQL quotes.
+pub fn latest(log: &str) -> Vec<String> {
+    let is_message = |line: &&str| {
+        !line.is_empty()
+            && !line.starts_with([' ', '\t'])
+            && !["STATEMENT:", "statement:", "DETAIL:"].iter().any(|it| line.contains(it))
+    };
+    let mut lines: Vec<String> = log.lines().rev().filter(is_message).take(25).map(printable).collect();
+    lines.reverse();
+    lines
+}
+
 /// A message without colours, control characters and secrets. A long one loses its middle, since the cause comes last.
 pub fn printable(message: &str) -> String {
     let mut parts = message.split("\u{1b}[");

@@ -27,6 +27,9 @@ pub struct Refusal {
     pub words: String,
     /// The changes of its settings with which it has started, if they were sought and found.
     pub cure: Changes,
+    /// Otherwise a setting without which it has started, and which the member cannot do without.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub culprit: Option<String>,
     /// Set if it accepts its settings, but not the data, which another release has written.
     pub release: Option<OtherRelease>,
     /// The words are not those of etcd: its unit or its settings show that it would not serve.

@@ -6,6 +6,7 @@ use quorate_planner::{Kind, advise};
 
 use crate::cause::Cause;
 use crate::cluster::Cluster;
+use crate::remedies::{self, OF_CLIENTS, OF_REQUESTS};
 use crate::treatment::{Finding, Step, Treat as _, Treatment};
 
 pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
@@ -36,11 +37,15 @@ pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
     };
     let mut faults: Vec<&Fault> = cluster.clients.iter().filter(is_new).collect();
 
-    // If the planner knows only symptoms, the clients' own requests may show their cause.
+    // If the planner knows only symptoms, the clients' own requests and logs may show their cause.
     let is_named = faults.iter().any(|fault| fault.severity() == Severity::Broken && !fault.lacks_cause());
-    let mut all: Vec<Finding> =
-        cluster.traces.iter().filter(|_| !is_named).filter_map(failed_request).collect();
+    let is_request = |finding: &Finding| matches!(finding.reason, Cause::RequestFails { .. });
+    let mut all: Vec<Finding> = cluster.traces.iter().filter_map(own_words).collect();
+    all.retain(|finding| !is_named || !is_request(finding));
     if !all.is_empty() && all.len() == cluster.traces.len() {
+        let symptoms = faults.iter().filter(|fault| fault.lacks_cause());
+        all[0].evidence.extend(symptoms.map(ToString::to_string));
+
         // The roles know the right settings for their own clients.
         faults.retain(|fault| !fault.lacks_cause() || !cluster.project.is_missing && fault.cure().is_some());
     }
@@ -48,29 +53,17 @@ pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
     all
 }
 
-/// Parts of the answers to a request, each with what the user does.
-const REMEDIES: [(&str, &str); 8] = [
-    ("timed out", "open the way from its host to that port"),
-    ("refused", "give it the address and the port of a member, or open that port"),
-    (
-        "no answer in HTTP/1",
-        "give it the scheme of that port, such as `protocol: https`, or the port for HTTP",
-    ),
-    ("private key", "give it a key in PEM without a passphrase"),
-    ("user name is empty", "give it the name and the password of a user of etcd"),
-    ("authentication failed", "correct its user or its password"),
-    ("permission denied", "let its user of etcd read and write its keys"),
-    ("cannot read", "let its user read that file"),
-];
+fn own_words((client, trace): &(String, ClientTrace)) -> Option<Finding> {
+    let client = client.clone();
+    let (cause, remedy) = if let Some(why) = trace.failure.clone() {
+        let remedy = remedies::find(OF_REQUESTS, &why).unwrap_or("correct that");
+        (Cause::RequestFails { client, why }, remedy)
+    } else {
+        let known = |line: &String| Some((line.clone(), remedies::find(OF_CLIENTS, line)?));
+        let (words, remedy) = trace.latest.iter().rev().find_map(known)?;
+        (Cause::ClientSays { client, words }, remedy)
+    };
 
-fn failed_request((client, trace): &(String, ClientTrace)) -> Option<Finding> {
-    let why = trace.failure.clone()?;
-    let remedy =
-        REMEDIES.iter().find(|(sign, _)| why.contains(sign)).map_or("correct that", |(_, remedy)| remedy);
-    let found = crate::treatment::finding(Kind::Down, Cause::RequestFails { client: client.clone(), why });
-    Some(
-        found
-            .provided(format!("{remedy}, and restart it if its settings change; to check"))
-            .only(Step::Repeat),
-    )
+    let purpose = format!("{remedy}. Restart it if it has stopped, or its settings change; to check");
+    Some(crate::treatment::finding(Kind::Down, cause).provided(purpose).only(Step::Repeat))
 }

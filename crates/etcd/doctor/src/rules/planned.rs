@@ -3,7 +3,7 @@
 use quorate_planner::facts::Oddity;
 use quorate_planner::{Cure, Doubt, Due, Kind, Reason, Request};
 
-use super::{certificates, is_acute, later, membership, network, space};
+use super::{certificates, is_acute, later, membership, network, space, start};
 use crate::cause::Cause;
 use crate::cluster::{Cluster, Planned};
 use crate::treatment::{Finding, Look, Step, Treat as _, finding};
@@ -58,6 +58,11 @@ fn is_explained(cluster: &Cluster, known: &Planned, found: &[Finding]) -> bool {
         | Reason::NotMember(host)
         | Reason::Unmounted { host, .. }
         | Reason::DataElsewhere { host, .. } => hiding.any(|it| it.concerns(host)),
+        Reason::NothingLeft(None)
+            if !cluster.members.is_empty() && cluster.members.iter().all(start::has_failed_first_start) =>
+        {
+            true
+        }
         Reason::MajorityLost { .. } | Reason::NothingLeft(_) | Reason::TwoClusters(_) => {
             hiding.next().is_some()
         }

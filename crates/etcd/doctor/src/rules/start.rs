@@ -163,11 +163,18 @@ pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> 
     all
 }
 
+/// Whether etcd has ended while it was creating its first log, so that it has never had data.
+pub(super) fn has_failed_first_start(member: &Member) -> bool {
+    let is_creating =
+        |text: &str| ["create wal error", "failed to create WAL"].iter().any(|sign| text.contains(sign));
+    member.last_error().is_some_and(|error| is_creating(&error.text))
+}
+
 fn stopped(cluster: &Cluster, member: &Member) -> Finding {
     let setup = &member.setup;
     let new = |cause| finding(Kind::Down, cause).on(member).shown_by(launcher_evidence(member));
     let is_looping = setup.property("SubState").starts_with("auto-restart") || setup.pid().is_some();
-    if !cluster.has_usable_data(member) {
+    if !cluster.has_usable_data(member) && !has_failed_first_start(member) {
         let finding = new(Cause::DataUnusable);
         let purpose =
             "it can be replaced once the other members have a quorum; until then, its log may say more";

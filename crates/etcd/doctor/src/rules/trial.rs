@@ -1,5 +1,6 @@
 //! What a trial start has found: the settings or the data that etcd refuses, and with what it does start.
 
+use quorate_host::excerpt::printable;
 use quorate_planner::setting::Setting;
 use quorate_planner::{Advice, Cure, Kind, Release};
 use quorate_settings::flags;
@@ -23,6 +24,16 @@ pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let has_flag = refusal.cure.iter().any(|(name, _)| flags(&setup.command).contains_key(name));
     let is_in_file = setup.configuration.is_some() && !has_flag;
     let is_rewritten = is_in_file && cluster.manages(&member.label);
+    if let Some(name) = refusal.culprit.as_ref().filter(|_| !is_rewritten) {
+        let value = printable(&format!("{name}={}", setup.next(name).unwrap_or_default()));
+        let obstacle = Obstacle::new(Cause::RefusedSettings { names: vec![name.clone()], is_in_file });
+        let obstacle = obstacle.shown_by(evidence).shown_by(format!("{WORKS} without --{value}"));
+        return Some(
+            obstacle
+                .or_look("correct its value, and start the member; to see where it is set", Look::Command),
+        );
+    }
+
     // its log says the same, and its start has a finding of its own
     if cluster.is_down(member) && (refusal.cure.is_empty() || is_rewritten) {
         return None;

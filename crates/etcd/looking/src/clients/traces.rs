@@ -48,11 +48,7 @@ async fn ask(context: &EtcdContext, host: &str, client: TracedClient) -> ClientT
     let question = Question { client: Some(client), ..Question::default() };
     let report = Box::pin(report::ask(context, host, question, script::TIMEOUT)).await;
     let trace = report.and_then(|report| report.client.ok_or(report::NoReport::Lost));
-    trace.unwrap_or_else(|why| ClientTrace {
-        log: Reading::unfinished(why.to_string()),
-        notes: Vec::new(),
-        failure: None,
-    })
+    trace.unwrap_or_else(|why| ClientTrace::new(Reading::unfinished(why.to_string())))
 }
 
 /// What a client connects with.

@@ -111,7 +111,13 @@ fn traced(patroni: &Patroni, config: &Sources, section: &str, service: &Service)
         user: service.user.clone(),
     };
     let log = config.text("log.dir").map(|folder| format!("{folder}/patroni.log"));
-    TracedClient { unit: patroni.unit.clone(), log, pod: None, request: Some(request) }
+    TracedClient {
+        unit: patroni.unit.clone(),
+        log,
+        data: config.text("postgresql.data_dir"),
+        pod: None,
+        request: Some(request),
+    }
 }
 
 /// The endpoints in a text with commas.

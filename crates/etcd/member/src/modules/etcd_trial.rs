@@ -159,7 +159,8 @@ pub(crate) fn next_start(ctx: &Ctx, member: &Member<'_>, wishes: &Wishes<'_>) ->
         match trials.settings(&next, running)? {
             Trial::Refused(refusal) if wishes.seeks_cure => {
                 let cure = cure::of_settings(trials, &next, running, &refusal.words);
-                Ok(Trial::Refused(Refusal { cure, ..refusal }))
+                let culprit = if cure.is_empty() { cure::culprit(trials, &next) } else { None };
+                Ok(Trial::Refused(Refusal { cure, culprit, ..refusal }))
             }
             // `set` may change one URL after another, and other data is tried without any
             Trial::Starts => {

@@ -5,21 +5,27 @@
 use crate::examiner::{files, log};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
-use quorate_host::excerpt::of_log;
+use quorate_host::excerpt::{last_distinct, latest};
 use quorate_host::surroundings::Hindrance;
 use quorate_host::{Reading, Unread};
 use quorate_http::{HttpError, HttpRequest, TlsOptions};
 use quorate_module::Ctx;
 use serde_json::{Value as Json, json};
 use std::io::Read as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(5);
 const MOST_ENDPOINTS: usize = 7;
 
 pub(in crate::examiner) fn trace(ctx: &Ctx, client: &TracedClient) -> ClientTrace {
-    let log = Reading::from(whole_log(ctx, client)).map(|text| of_log(&text));
-    let Some(request) = &client.request else { return ClientTrace { log, notes: Vec::new(), failure: None } };
+    let mut trace = ClientTrace::new(Reading::from(whole_log(ctx, client)));
+    let of_postgres =
+        client.data.as_ref().and_then(|data| failures_of_postgres(Path::new(data))).unwrap_or_default();
+    trace.notes.extend(of_postgres.iter().map(|line| format!("PostgreSQL's log: {line}")));
+    trace.latest.extend(of_postgres);
+    let Some(request) = &client.request else { return trace };
 
     // The requests run as root, so the client's own access to its files is checked apart.
     let files = [&request.ca, &request.certificate, &request.private_key];
@@ -33,7 +39,8 @@ pub(in crate::examiner) fn trace(ctx: &Ctx, client: &TracedClient) -> ClientTrac
         .collect();
 
     if let Some(failure) = notes.first().cloned() {
-        return ClientTrace { log, notes, failure: Some(failure) };
+        trace.notes.extend(notes);
+        return ClientTrace { failure: Some(failure), ..trace };
     }
 
     let answers: Vec<Result<String, String>> = std::thread::scope(|scope| {
@@ -41,7 +48,6 @@ pub(in crate::examiner) fn trace(ctx: &Ctx, client: &TracedClient) -> ClientTrac
             request.urls.iter().take(MOST_ENDPOINTS).map(|url| scope.spawn(move || repeat(request, url)));
         each.collect::<Vec<_>>().into_iter().filter_map(|thread| thread.join().ok()).collect()
     });
-    let mut trace = ClientTrace { log, notes, failure: None };
     trace.add_answers(&answers);
     trace
 }
@@ -54,6 +60,24 @@ fn whole_log(ctx: &Ctx, client: &TracedClient) -> Result<Option<String>, Unread>
     text.extend(client.log.as_ref().map(|file| log::tail(file.as_ref())));
     text.extend(client.pod.as_deref().map(log::of_pod));
     Ok(Some(text).filter(|text| !text.is_empty()))
+}
+
+/// With `logging_collector`, these do not reach the journal.
+fn failures_of_postgres(data: &Path) -> Option<Vec<String>> {
+    let names = log::tail(&data.join("current_logfiles"));
+    let file = data.join(names.lines().next()?.split_once(' ')?.1);
+
+    // Its user must not make root print the file of another one.
+    let found = file.metadata().ok()?;
+    let is_recent = found.modified().ok()?.elapsed().unwrap_or_default() < Duration::from_mins(3);
+    if found.uid() != data.metadata().ok()?.uid() || !is_recent {
+        return None;
+    }
+
+    let lines = latest(&log::tail(&file));
+    let is_failure =
+        |line: &&str| ["FATAL", "PANIC", "LOG:  could not"].iter().any(|sign| line.contains(sign));
+    Some(last_distinct(lines.iter().map(String::as_str).filter(is_failure)))
 }
 
 fn repeat(request: &ClientRequest, url: &str) -> Result<String, String> {

@@ -82,6 +82,27 @@ pub(super) fn of_settings(
     }
 }
 
+/// The essential setting without which etcd starts, if there is only one. Its value has to be corrected.
+pub(super) fn culprit(trials: &Trials<'_>, next: &Launch) -> Option<String> {
+    let began = Instant::now();
+    let mut found = Vec::new();
+    for name in next.settings().into_keys().filter(|name| ESSENTIAL.iter().any(|part| name.contains(part))) {
+        if began.elapsed() > PATIENCE {
+            return None;
+        }
+        if next
+            .with(&name, None)
+            .is_some_and(|launch| trials.attempt(&launch).start(None) == Ok(Ending::Serves))
+        {
+            found.push(name);
+        }
+    }
+
+    // Without the URLs that need TLS, no mistake in TLS counts.
+    found.retain(|name| !name.ends_with("-urls"));
+    found.pop().filter(|_| found.is_empty())
+}
+
 fn changed(launch: &Launch, changes: &Changes) -> Option<Launch> {
     changes.iter().try_fold(launch.clone(), |launch, (name, value)| launch.with(name, value.as_deref()))
 }

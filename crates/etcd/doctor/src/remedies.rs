@@ -1,0 +1,138 @@
+//! What the user does about the own words of a program, if no rule has found a cause.
+//!
+//! **Invariant:** a remedy is a sentence beside the quoted words, and never a command, since nothing has confirmed it.
+
+/// Parts of messages, with `|` between alternatives, each with its remedy. The first row that matches counts.
+pub(crate) type Remedies = [(&'static str, &'static str)];
+
+/// For the answer to a client's request.
+pub(crate) const OF_REQUESTS: &Remedies = &[
+    ("timed out|no route to host", "open the way from its host to that port"),
+    ("refused", "give it the address and the port of a member, or open that port"),
+    ("not known|name resolution", "correct that name, or let its host resolve it"),
+    (
+        "no answer in http/1",
+        "give it the scheme of that port, such as `protocol: https`, or the port for HTTP",
+    ),
+    ("private key", "give it a key in PEM without a passphrase"),
+    ("user name is empty", "give it the name and the password of a user of etcd"),
+    ("authentication failed", "correct its user or its password"),
+    ("permission denied", "let its user of etcd read and write its keys"),
+    ("cannot read", "let its user read that file"),
+];
+
+/// For Patroni, its PostgreSQL, and vip-manager.
+pub(crate) const OF_CLIENTS: &Remedies = &[
+    (
+        "watchdog device is not usable|requires watchdog",
+        "let its user write the watchdog device, or set watchdog.mode to automatic",
+    ),
+    (
+        "password authentication failed|no password supplied",
+        "give all Patronis the password that this role has on the primary, in postgresql.authentication",
+    ),
+    (
+        "no pg_hba.conf entry|pg_hba.conf rejects|peer authentication failed|ident authentication failed",
+        "allow that connection in pg_hba, and reload Patroni there",
+    ),
+    (
+        "has already been removed|not a child of this server's history|not in this server's history|forked off current",
+        "if the primary has the right data, copy it to this replica with `patronictl reinit`",
+    ),
+    (
+        "exceeds maximum replication lag|is behind last known cluster timeline",
+        "start the former primary. If its last writes may be lost, choose a replica with `patronictl failover`",
+    ),
+    ("not allowed to promote", "start another Patroni, or remove the tag nofailover of this one"),
+    ("already a node named", "give each Patroni a name of its own"),
+    (
+        "invalid permissions|wrong ownership|group or world access",
+        "let only the user of Patroni own and read that path",
+    ),
+    ("cannot be run as root|\"root\" execution", "run Patroni as the user postgres"),
+    (
+        "incompatible with server|: 'pg_ctl'|: 'postgres'|/pg_ctl'|/postgres'|pg_controldata'",
+        "set postgresql.bin_dir to the programs of the release that has written the data",
+    ),
+    (
+        "system id is invalid|exists but is not empty",
+        "let postgresql.data_dir name an empty directory, or the data of PostgreSQL itself",
+    ),
+    (
+        "unrecognized configuration parameter|invalid value for parameter|could not access file|could not map anonymous",
+        "correct that parameter with `patronictl edit-config` or in its file, or provide what it asks for",
+    ),
+    ("invalid locale", "install that locale, or choose one that the host has"),
+    (
+        "too many clients|connection slots are reserved|exceeds max_wal_senders",
+        "close connections, or raise that limit with `patronictl edit-config`",
+    ),
+    ("no such network interface", "give it the name of an interface of its host"),
+    (
+        "could not connect to the primary server",
+        "check postgresql.listen and connect_address of the primary, and the way to its port",
+    ),
+    (
+        "waiting for leader to bootstrap",
+        "it has no data, and etcd's key `initialize` says that the cluster exists. Start the Patroni that has the data, or correct data_dir. \
+         Only for a new, empty database, run `patronictl remove`",
+    ),
+];
+
+/// For a member. None of these shows a loss of data.
+pub(crate) const OF_ETCD: &Remedies = &[
+    (
+        "device or resource busy",
+        "etcd renames the directory of a new log, so let wal-dir name a directory below the mount point",
+    ),
+    (
+        "any pem data|does not match public key",
+        "put back that key and its certificate. With auto-tls, move `fixtures` out of the data directory, and etcd creates new ones",
+    ),
+    (
+        "couldn't find local name|has duplicate url|but missing from --initial|--initial-cluster must include",
+        "let initial-cluster have each member once, with its name and its initial-advertise-peer-urls",
+    ),
+    (
+        "member count is unequal|unmatched member",
+        "set initial-cluster to what `etcdctl member add` has printed for this member",
+    ),
+    (
+        "cannot fetch cluster info|could not retrieve cluster information",
+        "for a new cluster, set initial-cluster-state to new. To join one, let initial-cluster name members that run",
+    ),
+    (
+        "certificate authentication failed",
+        "let peer-cert-allowed-cn and peer-cert-allowed-hostname fit the certificates of all members",
+    ),
+    (
+        "does not look like a tls handshake|http response to https",
+        "use the same scheme in the URLs of both sides",
+    ),
+];
+
+/// For errors of the operating system, in any program.
+const OF_ALL: &Remedies = &[
+    ("address already in use", "stop the program that has this port, or choose another one"),
+    ("cannot assign requested address", "let it listen on an address that its host has"),
+    ("no space left", "make room on that disk"),
+    ("read-only file system", "let it write there: check the mount, and ReadWritePaths of its unit"),
+    (
+        ": permission denied|] permission denied",
+        "give its user access to that path, and to the directories above it",
+    ),
+    ("exec format error", "install the program for the architecture of its host"),
+    ("no module named", "install that package for its Python"),
+];
+
+/// These appear in logs of clients that work.
+const HARMLESS: [&str; 2] = ["could not activate linux watchdog", "failed to import"];
+
+pub(crate) fn find(table: &Remedies, words: &str) -> Option<&'static str> {
+    let words = words.to_lowercase();
+    if HARMLESS.iter().any(|sign| words.contains(sign)) {
+        return None;
+    }
+    let mut rows = table.iter().chain(OF_ALL);
+    rows.find(|(signs, _)| signs.split('|').any(|sign| words.contains(sign))).map(|(_, remedy)| *remedy)
+}
