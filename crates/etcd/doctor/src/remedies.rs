@@ -70,7 +70,7 @@ pub(crate) const OF_CLIENTS: &Remedies = &[
     ("no such network interface", "give it the name of an interface of its host"),
     (
         "could not connect to the primary server",
-        "check postgresql.listen and connect_address of the primary, and the way to its port",
+        "start the primary, or check its postgresql.listen and connect_address, and the way to its port",
     ),
     (
         "waiting for leader to bootstrap",
