@@ -213,11 +213,13 @@ async fn examine(one: &mut Watched, guard: &EtcdContext, settle: Duration) -> Ob
     }
     facts.cluster.values = one.values;
     let inventory = inventory::of(guard, &one.cluster);
-    let inventory = one.backups.with_evidence(inventory, (&facts, &seen), &one.reach).await;
+    let (inventory, clients) = tokio::join!(
+        Box::pin(one.backups.with_evidence(inventory, (&facts, &seen), &one.reach)),
+        Box::pin(inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT))
+    );
     one.known = (facts, inventory);
     one.lacks_keys = looking::advice::lacking_keys(guard, &one.cluster, &one.reach, &one.backups);
     one.problems = quorate_planner::findings(&one.known.0, &one.known.1);
-    let clients = inspected.complete(guard, &one.cluster, &one.reach, &seen, HOST_TIMEOUT).await;
     one.clients = Some((clients, looking::clients::wanted(guard, &one.cluster)));
     seen
 }

@@ -8,7 +8,6 @@ use crate::Progress;
 use crate::identity::Identity;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::File;
@@ -184,14 +183,8 @@ impl Facts {
 }
 
 /// The hash of all that is left to read.
-pub fn sha256(mut from: impl Read, progress: Progress<'_>) -> io::Result<[u8; 32]> {
-    let (mut hash, mut buffer, mut done) = (Sha256::new(), vec![0; PIECE], 0);
-    while let count @ 1.. = from.read(&mut buffer)? {
-        hash.update(&buffer[..count]);
-        done += count as u64;
-        progress(done);
-    }
-    Ok(hash.finalize().into())
+pub fn sha256(from: impl Read, progress: Progress<'_>) -> io::Result<[u8; 32]> {
+    crate::hash::Sha256::default().add(from, progress)
 }
 
 /// The room in a folder, if its file system reports it.

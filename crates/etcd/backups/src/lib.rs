@@ -12,6 +12,7 @@ pub mod catalogue;
 pub mod copies;
 pub mod encryption;
 pub mod file;
+pub mod hash;
 pub mod identity;
 pub mod location;
 pub mod retention;

@@ -104,6 +104,7 @@ impl Access {
         endpoint: &Endpoint,
         protocol: Protocol,
     ) -> Result<(BoxStream, Arc<dyn Dialer>), EtcdError> {
+        tracing::debug!(%endpoint, "connecting to a member");
         let mut best: Option<EtcdError> = None;
         for dialer in &self.dialers {
             let identity = self.identity.as_ref();
@@ -272,6 +273,7 @@ impl MemberClient {
         deadline: Duration,
         request: impl Future<Output = Result<T, etcd_client::Error>>,
     ) -> Result<T, EtcdError> {
+        tracing::debug!(call, endpoint = %self.endpoint, "asking a member");
         match tokio::time::timeout(deadline, request).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(EtcdError::from_client(call, self.endpoint.address(), &error)),

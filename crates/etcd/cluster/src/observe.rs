@@ -36,6 +36,15 @@ pub async fn observe(spec: &ClusterSpec, access: &Access) -> Observation {
 
 /// The same, but a member whose answer is in the `memory` is not asked.
 pub async fn observe_with(spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) -> Observation {
+    Box::pin(observe_with_clients(spec, access, memory)).await.0
+}
+
+/// The same, with the connections to the members that have answered a linearizable read.
+pub async fn observe_with_clients(
+    spec: &ClusterSpec,
+    access: &Access,
+    memory: Option<&Memory>,
+) -> (Observation, Vec<MemberClient>) {
     let query = async |client: &Endpoint, peer: Option<&Endpoint>| match memory
         .and_then(|it| it.recall(client, access))
     {
@@ -80,7 +89,10 @@ pub async fn observe_with(spec: &ClusterSpec, access: &Access, memory: Option<&M
         }
     }
     let extra = extra.into_iter().map(|(id, queried)| (id, queried.probe)).collect();
-    crate::observation::assemble(spec, &probes(&queried), &extra, started)
+    let seen = crate::observation::assemble(spec, &probes(&queried), &extra, started);
+
+    queried.retain(|member| member.probe.grpc.as_ref().is_ok_and(|answers| answers.read.is_ok()));
+    (seen, queried.into_iter().filter_map(|member| member.client).collect())
 }
 
 /// Queries the learners whose status is still unknown again, with a token from a voter.

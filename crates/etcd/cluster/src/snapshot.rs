@@ -13,8 +13,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::client::MemberClient;
@@ -218,11 +218,16 @@ fn local(error: std::io::Error) -> EtcdError {
 }
 
 /// Hashes all data except for the last 32 bytes, independently of the sizes of the pieces.
-#[derive(Default)]
 struct Check {
-    hash: Sha256,
+    hash: Context,
     tail: Vec<u8>,
     bytes: u64,
+}
+
+impl Default for Check {
+    fn default() -> Self {
+        Self { hash: Context::new(&SHA256), tail: Vec::new(), bytes: 0 }
+    }
 }
 
 impl Check {
@@ -238,7 +243,7 @@ impl Check {
         if self.bytes % PAGE != TAIL as u64 || self.bytes <= TAIL as u64 {
             return Err(NotASnapshot::NoHash { bytes: self.bytes });
         }
-        let (expected, found) = (hex(&self.tail), hex(&self.hash.finalize()));
+        let (expected, found) = (hex(&self.tail), hex(self.hash.finish().as_ref()));
         if expected == found { Ok(found) } else { Err(NotASnapshot::WrongHash { expected, found }) }
     }
 }
@@ -255,6 +260,7 @@ fn hex(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use sha2::{Digest as _, Sha256};
 
     fn file(pages: usize) -> Vec<u8> {
         let db: Vec<u8> = (0..pages * 512).map(|at| (at % 251) as u8).collect();

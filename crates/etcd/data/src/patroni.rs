@@ -56,7 +56,9 @@ pub fn empty_settings(database: &Path, check: bool) -> Result<Vec<String>> {
 
 fn find_settings(file: &File) -> Result<BTreeMap<String, Stored>> {
     let mut folders = BTreeSet::new();
-    let identifiers = latest(file, |key| key.rsplit_once('/').is_some_and(|(_, name)| name == MARK))?;
+    let all =
+        latest(file, |key| key.rsplit_once('/').is_some_and(|(_, name)| name == MARK || name == "config"))?;
+    let (identifiers, settings): (Vec<_>, Vec<_>) = all.into_iter().partition(|(key, _)| key.ends_with(MARK));
     let mut found = BTreeMap::new();
     for (key, stored) in identifiers {
         // other programs may have a key of this name, but not with a system identifier
@@ -70,7 +72,7 @@ fn find_settings(file: &File) -> Result<BTreeMap<String, Stored>> {
         key.strip_suffix("config").is_some_and(|it| folders.contains(it))
             || from_json_str(&stored.0).is_ok_and(|it| SETTINGS.iter().any(|name| it.get(name).is_some()))
     };
-    found.extend(latest(file, |key| key.ends_with("/config"))?.into_iter().filter(is_patronis));
+    found.extend(settings.into_iter().filter(is_patronis));
     Ok(found)
 }
 

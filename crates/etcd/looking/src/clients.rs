@@ -23,7 +23,6 @@ pub use plan::plan;
 pub use review::review;
 
 use crate::context::cluster::{Cluster, EtcdContext, expression, flag, text, value};
-use crate::lock::endpoints;
 use crate::patroni::host::Instance;
 use crate::patroni::keys;
 use crate::reach::ClusterConnections;
@@ -187,12 +186,12 @@ async fn voter(reach: &ClusterConnections, seen: &Observation) -> Option<MemberC
     if !seen.commits() {
         return None;
     }
-    quorate_etcd::lock::any_voter(&endpoints(&reach.spec, seen), &reach.access).await.ok()
+    reach.any_voter(seen).await.ok()
 }
 
 async fn auth_state(client: &MemberClient) -> Option<AuthFacts> {
-    let enabled = client.auth_status().await.ok()? == AuthState::Enabled;
-    Some(AuthFacts { enabled, users: client.users().await.ok(), ..AuthFacts::default() })
+    let (state, users) = tokio::join!(Box::pin(client.auth_status()), Box::pin(client.users()));
+    Some(AuthFacts { enabled: state.ok()? == AuthState::Enabled, users: users.ok(), ..AuthFacts::default() })
 }
 
 /// Whether a member with authentication finds a user in a request that has only a certificate.

@@ -4,7 +4,6 @@
 
 use crate::reach::ClusterConnections;
 use quorate_etcd::kv::ReadConsistency;
-use quorate_etcd::lock::any_voter;
 use quorate_etcd::{Endpoint, MemberRole, Observation};
 use std::time::Duration;
 
@@ -19,7 +18,7 @@ pub async fn other_run(reach: &ClusterConnections, seen: &Observation) -> Option
         return None;
     }
     let read = async {
-        let client = any_voter(&endpoints(&reach.spec, seen), &reach.access).await.ok()?;
+        let client = reach.any_voter(seen).await.ok()?;
         client.get(KEY.as_bytes(), ReadConsistency::Linearizable).await.ok()?
     };
     let owner = quorate_store::key_text(&tokio::time::timeout(RELEASE_TIMEOUT, read).await.ok()??.value);

@@ -5,11 +5,12 @@ use super::pods::Sets;
 use super::preview::Preview;
 use super::routes::FailedAttempts;
 use super::session::EtcdSession;
-use quorate_etcd::{ClusterSpec, Observation};
+use quorate_etcd::{Access, ClusterSpec, MemberClient, Observation};
+use quorate_store::opened::Opened;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// An observation of at most this age is enough for a task that only reads, in a run that changes nothing.
 const RECENT: Duration = Duration::from_secs(15);
@@ -31,6 +32,10 @@ pub struct Memory {
     seen: Mutex<HashMap<String, Observation>>,
     /// The healthy clusters in which the planner has found nothing to do, since the last task that has changed anything.
     settled: Mutex<Vec<(ClusterSpec, Observation)>>,
+    /// The connection of the latest observation, until a task changes anything.
+    voter: Mutex<Option<(MemberClient, Access, Instant)>>,
+    /// The snapshot that was opened last. The tasks of all hosts share it.
+    pub snapshot: tokio::sync::Mutex<Option<Arc<Opened>>>,
     has_changed: AtomicBool,
     has_refused: AtomicBool,
 }
@@ -57,6 +62,20 @@ impl Memory {
     pub fn note_change(&self, is_certain: bool) {
         self.has_changed.fetch_or(is_certain, Ordering::Relaxed);
         lock(&self.settled).clear();
+        *lock(&self.voter) = None;
+    }
+
+    /// Keeps a connection to a healthy voter of this observation.
+    pub(crate) fn keep_voter(&self, client: Option<MemberClient>, access: &Access, seen: &Observation) {
+        *lock(&self.voter) =
+            client.filter(|_| !self.has_changed()).map(|client| (client, access.clone(), seen.taken));
+    }
+
+    /// That connection, if the observation is recent, and the credentials are the same.
+    pub(crate) fn voter(&self, access: &Access, seen: &Observation) -> Option<MemberClient> {
+        let (client, used, taken) = lock(&self.voter).clone()?;
+        let has_credentials = used.identity == access.identity && used.login == access.login;
+        (has_credentials && taken == seen.taken && taken.elapsed() < RECENT).then_some(client)
     }
 
     /// The observation of these members, if it is recent, and nothing has changed since.

@@ -15,7 +15,7 @@ use crate::discovery::credentials::Credentials;
 use crate::inventory;
 use quorate_etcd::endpoint::Scheme;
 use quorate_etcd::links::{self, Connections};
-use quorate_etcd::observe::{ClusterSpec, Memory, observe_with};
+use quorate_etcd::observe::{ClusterSpec, Memory, observe_with_clients};
 use quorate_etcd::tls::ClientIdentity;
 use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberCondition, Observation, SeenMember};
 use quorate_planner::Reason;
@@ -214,7 +214,31 @@ impl ClusterConnections {
     }
 
     async fn ask(&self, spec: &ClusterSpec, access: &Access) -> Observation {
-        Box::pin(observe_with(spec, access, memory(self.context.as_ref()))).await
+        let (seen, clients) =
+            Box::pin(observe_with_clients(spec, access, memory(self.context.as_ref()))).await;
+        if let Some(context) = &self.context {
+            let nearest = crate::lock::endpoints(spec, &seen).into_iter().next();
+            let client = clients.into_iter().find(|client| Some(client.endpoint()) == nearest.as_ref());
+            context.memory.keep_voter(client, access, &seen);
+        }
+        seen
+    }
+
+    /// A connection to a voter that serves: that of the observation, or else a new one.
+    pub async fn any_voter(
+        &self,
+        seen: &Observation,
+    ) -> Result<quorate_etcd::MemberClient, quorate_etcd::EtcdError> {
+        match self.context.as_ref().and_then(|context| context.memory.voter(&self.access, seen)) {
+            Some(client) => Ok(client),
+            None => {
+                Box::pin(quorate_etcd::lock::any_voter(
+                    &crate::lock::endpoints(&self.spec, seen),
+                    &self.access,
+                ))
+                .await
+            }
+        }
     }
 
     /// If there is no client certificate, plain `http` is tried first.

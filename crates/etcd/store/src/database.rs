@@ -6,6 +6,7 @@
 //! Not here: the pages of the file (`quorate_data::bolt`).
 
 use crate::Progress;
+use crate::opened::HASH;
 use prost::Message as _;
 use quorate_data::bolt;
 use serde::{Deserialize, Serialize};
@@ -13,8 +14,6 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
 use std::os::unix::fs::FileExt as _;
 
-/// Length of the hash at the end of a snapshot, in bytes.
-const HASH: u64 = 32;
 /// The size of a database is a multiple of this.
 const SECTOR: u64 = 512;
 /// What bbolt needs for an entry besides its key and its value, in bytes.

@@ -267,9 +267,15 @@ impl Writer {
             Sink::Encrypted(vault) => vault.finish()?,
             Sink::Age(writer) => writer.finish()?,
         };
-        file.into_inner()?.sync_all()?;
+        let file = file.into_inner()?;
+
         let check = |file| Database::new(file).and_then(|it| Ok((it.compacted, it.check()?)));
-        let checked = plain.map(check).transpose();
+        let mut checked = Ok(None);
+        let sha256 = std::thread::scope(|scope| {
+            scope.spawn(|| checked = plain.map(check).transpose());
+            file.sync_all().and_then(|()| hash_of(&self.part))
+        })?;
+
         let (compacted, revision) = checked.as_ref().ok().copied().flatten().unzip();
         let facts = Facts {
             cluster: info.cluster.to_string(),
@@ -277,7 +283,7 @@ impl Writer {
             version: info.version.clone(),
             revision: revision.unwrap_or(info.revision),
             bytes: info.bytes,
-            sha256: hash_of(&self.part)?,
+            sha256,
             db_sha256: info.sha256.clone(),
             file_bytes: Some(self.part.metadata()?.len()),
             verified: revision.is_some(),

@@ -16,6 +16,7 @@ pub mod file;
 pub mod history;
 pub mod index;
 pub mod keys;
+pub mod opened;
 mod scratch;
 pub mod undo;
 pub mod usage;

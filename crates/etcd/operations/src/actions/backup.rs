@@ -22,15 +22,13 @@ use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
 use quorate_store::catalogue::{self, Catalogue, Entry, Flaw, Owner};
 use quorate_store::copies::{self, Policy};
-use quorate_store::file::{self, Facts, Format, OpenError, Plain, Source, Writer};
+use quorate_store::file::{self, Facts, Format, Source, Writer};
 use quorate_store::location::Location;
 use quorate_store::retention::Retention;
 use quorate_value::{Dict, Value, dict};
-use quorate_vault::VaultSecrets;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
@@ -376,20 +374,6 @@ pub(super) async fn sync(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         "changed" => synced.copied.len() + synced.deleted.len() > 0, "copied" => list(&synced.copied),
         "deleted" => list(&synced.deleted), "withheld" => list(&synced.withheld), "notes" => notes.collect::<Value>(),
     })
-}
-
-/// Opens a snapshot file. The tasks of several hosts share the unpacked copy, which is as large as the store.
-pub(super) async fn unpacked(path: &Path, secrets: &VaultSecrets) -> Result<Arc<Plain>, OpenError> {
-    static LAST: tokio::sync::Mutex<Option<(PathBuf, Weak<Plain>)>> = tokio::sync::Mutex::const_new(None);
-    let mut last = LAST.lock().await;
-    if let Some(plain) =
-        last.as_ref().filter(|(known, _)| known == path).and_then(|(_, plain)| plain.upgrade())
-    {
-        return Ok(plain);
-    }
-    let plain = Arc::new(tokio::task::block_in_place(|| file::open(path, secrets, &|_| {}))?);
-    *last = Some((path.to_owned(), Arc::downgrade(&plain)));
-    Ok(plain)
 }
 
 fn retention(args: &Args) -> Retention {

@@ -12,14 +12,14 @@ use quorate_looking::{EtcdCall, inventory};
 use quorate_protocol::hex;
 use quorate_run::actions::files;
 use quorate_run::task::TaskFailure;
-use quorate_store::database::{self, Database};
+use quorate_store::file::OpenError;
+use quorate_store::opened::{HASH, Opened};
 use quorate_value::{Dict, Value, dict};
-use sha2::Digest as _;
+use quorate_vault::VaultSecrets;
 use std::os::fd::AsRawFd as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-/// Length of the hash at the end of a snapshot, in bytes. It covers everything before it.
-const HASH: usize = 32;
 /// The size of etcd's database is a multiple of this.
 const SECTOR: u64 = 512;
 
@@ -35,30 +35,32 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     {
         secrets.push("default", secret);
     }
-    let plain = super::backup::unpacked(path, &secrets).await.map_err(|error| wrong(&error.to_string()))?;
+
+    let opened = open(call, path, &secrets).await.map_err(|error| wrong(&error.to_string()))?;
+    let (plain, size) = (&opened.plain, opened.size);
     let unnamed = PathBuf::from(format!("/proc/self/fd/{}", plain.file.as_raw_fd()));
     let from = if plain.is_copy { &unnamed } else { path };
-    let (meta, size) = (std::fs::metadata(path).map_err(io)?, plain.file.metadata().map_err(io)?.len());
+    let meta = std::fs::metadata(path).map_err(io)?;
+
     let bare = args.bool("bare");
-    database::page_size(&plain.file).map_err(io)?;
-    let digests = tokio::task::block_in_place(|| digests(std::fs::File::open(from)?, size)).map_err(io)?;
-    if !bare && size % SECTOR != HASH as u64 {
+    if !bare && size % SECTOR != HASH {
         return Err(wrong(
             "has no hash at its end: it is truncated, or a copy of member/snap/db (to restore such a copy: -e \
              etcd_restore_bare=true)",
         ));
     }
-    if !bare && !digests.hash_matches {
+    if !bare && !opened.hash_matches {
         return Err(wrong("is damaged: the hash at its end does not match its content"));
     }
-    if args.nonempty("dest").is_none() {
-        tokio::task::block_in_place(|| Database::new(plain.file.try_clone()?)?.check()).map_err(io)?;
+    if let Some(damage) = opened.damage.as_ref().filter(|_| args.nonempty("dest").is_none()) {
+        return Err(wrong(&format!("cannot be read: {damage}")));
     }
+
     let release = quorate_store::file::facts(path).map(|facts| facts.version);
     let (members, peers) = members(&plain.file);
     let saved = saved_at(path).map(std::time::SystemTime::from).or_else(|| meta.modified().ok()).map(stamp);
     let mut result = dict! {
-        "changed" => false, "src" => path.display().to_string(), "size" => size as i64, "sha256" => digests.whole,
+        "changed" => false, "src" => path.display().to_string(), "size" => size as i64, "sha256" => hex(&opened.sha256),
         "encrypted" => plain.encrypted, "saved" => saved.unwrap_or_default(), "release" => release.unwrap_or_default(),
         "revision" => revision::read(from).ok(), "alarms" => alarms::read(&plain.file).ok().and_then(|it| serde_json::to_value(it).ok()).map(Value::from),
         "members" => members, "peers" => peers, "store_size" => bolt::size(&plain.file).unwrap_or(size) as i64,
@@ -84,6 +86,15 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     result.insert("changed", copied.get("changed").cloned());
     result.insert("dest", dest);
     Ok(result)
+}
+
+async fn open(call: &EtcdCall<'_>, path: &Path, secrets: &VaultSecrets) -> Result<Arc<Opened>, OpenError> {
+    let mut last = call.memory.snapshot.lock().await;
+    let opened = match last.take().filter(|opened| opened.is_of(path)) {
+        Some(opened) => opened,
+        None => Arc::new(tokio::task::block_in_place(|| Opened::new(path, secrets))?),
+    };
+    Ok(last.insert(opened).clone())
 }
 
 /// Shows how much of a snapshot has gone over a link.
@@ -120,55 +131,4 @@ fn members(database: &std::fs::File) -> (Value, Value) {
         Ok(())
     });
     (ids.into_iter().map(Value::from).collect(), peers.into_iter().map(Value::from).collect())
-}
-
-struct Digests {
-    /// SHA-256 of the whole file.
-    whole: String,
-    /// Whether the last bytes are the SHA-256 of the others.
-    hash_matches: bool,
-}
-
-/// Computes both hashes in one pass.
-fn digests(mut from: impl std::io::Read, size: u64) -> std::io::Result<Digests> {
-    let (mut whole, mut content) = (sha2::Sha256::new(), sha2::Sha256::new());
-    let mut left = size.saturating_sub(HASH as u64);
-    let mut last = Vec::with_capacity(HASH);
-    let mut buffer = vec![0; 1 << 16];
-    loop {
-        let count = from.read(&mut buffer)?;
-        if count == 0 {
-            break;
-        }
-        let read = &buffer[..count];
-        whole.update(read);
-        let inside = usize::try_from(left).map_or(count, |left| left.min(count));
-        content.update(&read[..inside]);
-        last.extend_from_slice(&read[inside..]);
-        left -= inside as u64;
-    }
-    Ok(Digests { whole: hex(&whole.finalize()), hash_matches: content.finalize()[..] == last[..] })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::io::Read as _;
-
-    #[test]
-    fn hash_is_verified_for_any_size_of_reads() {
-        let mut snapshot: Vec<u8> = (0..200_000u32).flat_map(u32::to_le_bytes).collect();
-        let hash = sha2::Sha256::digest(&snapshot);
-        snapshot.extend_from_slice(&hash);
-        let size = snapshot.len() as u64;
-        let whole = hex(&sha2::Sha256::digest(&snapshot));
-        let found = digests(&snapshot[..], size).unwrap();
-        assert_eq!((found.hash_matches, found.whole), (true, whole));
-        // the boundary between content and hash is inside one read
-        let (front, back) = snapshot.split_at(snapshot.len() - 7);
-        assert!(digests(front.chain(back), size).unwrap().hash_matches);
-        snapshot[5] ^= 1;
-        assert!(!digests(&snapshot[..], size).unwrap().hash_matches);
-        assert!(!digests(&b"short"[..], 5).unwrap().hash_matches);
-    }
 }

@@ -203,7 +203,7 @@ pub async fn diagnose(
 
 /// Creates a lease and revokes it. etcd refuses that whenever it refuses writes, and no key or revision changes.
 async fn write(session: &EtcdSession<'_>, seen: &Observation) -> Result<(), EtcdError> {
-    let client = quorate_etcd::lock::any_voter(&session.endpoints(seen), &session.reach.access).await?;
+    let client = session.reach.any_voter(seen).await?;
     match client.lease_grant(60).await {
         Ok(lease) => {
             // otherwise it expires

@@ -20,7 +20,7 @@ const BUMP: &str = "1000000000";
 /// Returns whether the data was not there yet.
 pub(super) fn on_host(args: &Args, ctx: &Ctx, only_checks: bool) -> Result<bool, Failure> {
     let (data, snapshot) = (Path::new(args.text("data")), args.text("snapshot"));
-    let found = sha256(snapshot).map_err(|error| match error.kind() {
+    let found = quorate_backups::file::hash_of(Path::new(snapshot)).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => Failure::new(format!("{snapshot} does not exist")),
         _ => Failure::new(format!("cannot read {snapshot}: {error}")),
     })?;
@@ -102,10 +102,6 @@ fn raising(tool: &Tool<'_>, bump: &str) -> Result<Vec<String>, Failure> {
             tool.name
         ))),
     }
-}
-
-fn sha256(path: &str) -> io::Result<String> {
-    Ok(quorate_protocol::hex(&quorate_backups::file::sha256(File::open(path)?, &|_| {})?))
 }
 
 /// `USER:GROUP`, or one name or number for both. An empty group is that of the user.
