@@ -4,6 +4,8 @@
 //! when the leader stops. Each member reports its connections in the metric `etcd_network_active_peers`; it notices a
 //! lost one within 5 s. A member whose metrics cannot be read counts as connected.
 
+use std::time::Duration;
+
 use futures::future::join_all;
 
 use crate::client::Access;
@@ -14,6 +16,8 @@ use crate::observe::{ClusterSpec, Memory};
 use crate::peer_http;
 
 const METRIC: &str = "etcd_network_active_peers{";
+/// For a member that may be down. A healthy one that is slow or far away is asked again, with more patience.
+const FIRST_TRY: Duration = Duration::from_millis(700);
 
 /// For each client URL, the members to which its member is connected.
 pub struct Connections(Vec<(Endpoint, Vec<MemberId>)>);
@@ -24,7 +28,7 @@ impl Connections {
         let urls = spec.members.iter().map(|member| &member.client).filter(|_| spec.members.len() >= 3);
         let answer = async |url: &Endpoint| match memory.and_then(|it| it.recall_peers(url)) {
             Some(earlier) => Some((url.clone(), earlier?)),
-            None => Some((url.clone(), query(url, access, memory).await?)),
+            None => Some((url.clone(), query(url, access, memory, FIRST_TRY).await?)),
         };
         Self(join_all(urls.map(answer)).await.into_iter().flatten().collect())
     }
@@ -41,12 +45,17 @@ impl Connections {
 }
 
 /// A member that has answered is not asked again.
-async fn query(url: &Endpoint, access: &Access, memory: Option<&Memory>) -> Option<Vec<MemberId>> {
+async fn query(
+    url: &Endpoint,
+    access: &Access,
+    memory: Option<&Memory>,
+    limit: Duration,
+) -> Option<Vec<MemberId>> {
     if let Some(earlier) = memory.and_then(|it| it.recall_peers(url)).flatten() {
         return Some(earlier);
     }
     let answer = peer_http::get(url, access, "/metrics");
-    let answer = tokio::time::timeout(std::time::Duration::from_millis(700), answer).await;
+    let answer = tokio::time::timeout(limit, answer).await;
     let peers = answer.ok().and_then(|answer| connected(&String::from_utf8_lossy(&answer.ok()?.body)));
     memory.inspect(|it| it.note_peers(url, peers.clone()));
     peers
@@ -62,7 +71,10 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
         return;
     }
     let query = async |member: &&SeenMember| {
-        Some((member.id?, query(&spec.client_url(member)?, access, memory).await?))
+        Some((
+            member.id?,
+            query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status).await?,
+        ))
     };
     let answers: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
     seen.cuts = cuts(&ids, &answers, access.dialers.iter().any(|dialer| dialer.has_changing_addresses()));

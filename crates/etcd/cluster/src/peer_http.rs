@@ -5,6 +5,9 @@
 //!
 //! Not here: raft traffic, and anything that changes a cluster.
 
+use std::io::Read as _;
+
+use flate2::read::GzDecoder;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Access;
@@ -105,6 +108,16 @@ pub(crate) async fn ask(
 ) -> Result<HttpAnswer, HttpError> {
     let request = hyper::Request::get(path)
         .header("host", endpoint.address().to_string())
-        .header("accept", "application/json");
-    connection.send(request.body(String::new())?, LIMIT).await
+        .header("accept", "application/json")
+        // Without it, the metrics need four more round trips.
+        .header("accept-encoding", "gzip");
+    let mut answer = connection.send(request.body(String::new())?, LIMIT).await?;
+
+    if answer.header("content-encoding") == Some("gzip") {
+        let packed = std::mem::take(&mut answer.body);
+        if GzDecoder::new(&packed[..]).take(LIMIT as u64 + 1).read_to_end(&mut answer.body)? > LIMIT {
+            return Err(format!("it has more than {LIMIT} bytes").into());
+        }
+    }
+    Ok(answer)
 }

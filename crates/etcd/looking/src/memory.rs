@@ -9,8 +9,9 @@ use quorate_etcd::{Access, ClusterSpec, MemberClient, Observation};
 use quorate_store::opened::Opened;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
 
 /// An observation of at most this age is enough for a task that only reads, in a run that changes nothing.
 const RECENT: Duration = Duration::from_secs(15);
@@ -33,11 +34,18 @@ pub struct Memory {
     /// The healthy clusters in which the planner has found nothing to do, since the last task that has changed anything.
     settled: Mutex<Vec<(ClusterSpec, Observation)>>,
     /// The connection of the latest observation, until a task changes anything.
-    voter: Mutex<Option<(MemberClient, Access, Instant)>>,
+    voter: Mutex<Option<KeptVoter>>,
     /// The snapshot that was opened last. The tasks of all hosts share it.
     pub snapshot: tokio::sync::Mutex<Option<Arc<Opened>>>,
     has_changed: AtomicBool,
     has_refused: AtomicBool,
+}
+
+/// A task owns the connection for a while. The memory must not, since the dialers of a connection refer to it.
+struct KeptVoter {
+    connection: Weak<(MemberClient, Access)>,
+    observed: Instant,
+    _owner: JoinSet<()>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -67,15 +75,23 @@ impl Memory {
 
     /// Keeps a connection to a healthy voter of this observation.
     pub(crate) fn keep_voter(&self, client: Option<MemberClient>, access: &Access, seen: &Observation) {
-        *lock(&self.voter) =
-            client.filter(|_| !self.has_changed()).map(|client| (client, access.clone(), seen.taken));
+        *lock(&self.voter) = client.filter(|_| !self.has_changed()).map(|client| {
+            let (owned, mut owner) = (Arc::new((client, access.clone())), JoinSet::new());
+            let connection = Arc::downgrade(&owned);
+            owner.spawn(async move {
+                tokio::time::sleep(RECENT).await;
+                drop(owned);
+            });
+            KeptVoter { connection, observed: seen.taken, _owner: owner }
+        });
     }
 
     /// That connection, if the observation is recent, and the credentials are the same.
     pub(crate) fn voter(&self, access: &Access, seen: &Observation) -> Option<MemberClient> {
-        let (client, used, taken) = lock(&self.voter).clone()?;
-        let has_credentials = used.identity == access.identity && used.login == access.login;
-        (has_credentials && taken == seen.taken && taken.elapsed() < RECENT).then_some(client)
+        let kept =
+            lock(&self.voter).as_ref().filter(|kept| kept.observed == seen.taken)?.connection.upgrade()?;
+        let (client, used) = &*kept;
+        (used.identity == access.identity && used.login == access.login).then(|| client.clone())
     }
 
     /// The observation of these members, if it is recent, and nothing has changed since.
