@@ -107,7 +107,8 @@ pub struct DiskSpec {
 
 impl Default for DiskSpec {
     fn default() -> Self {
-        Self { mebibytes: 8192 }
+        let wanted = std::env::var("QUORATE_LAB_DISK_MIB").ok().and_then(|size| size.parse().ok());
+        Self { mebibytes: wanted.unwrap_or(8192) }
     }
 }
 

@@ -44,6 +44,11 @@
         runtime: "{{ etcd_runtime }}"
       register: etcd_made
 
+    - name: Delete the copy of the snapshot, to make room for the trial
+      ansible.builtin.file:
+        path: "{{ etcd_beside }}.snapshot"
+        state: absent
+
     # PostgreSQL is not restored, so it keeps its settings and its system identifier. finish.yml fills the keys.
     - name: Empty the keys with Patroni's settings
       etcd_log:
