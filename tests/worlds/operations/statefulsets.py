@@ -68,7 +68,7 @@ def edit_the_template(site: Site, operator: Operator) -> None:
     if site.update_strategy != "OnDelete":
         site.update_strategy = "OnDelete"
         site.commit()
-    site.run(site.hosts[:1], "systemctl kill -s STOP heal; echo >>commits; echo >>commits")
+    site.run(site.hosts[:1], "systemctl kill -s STOP heal; seq 3 >>commits")
     site.kubectl("set env sts/etcd ETCD_MAX_WALS=many")
 
     operator.fails("restart -e etcd_pod_timeout=45", "max-wals: not set in its process.*serves again")
@@ -82,4 +82,8 @@ def edit_the_template(site: Site, operator: Operator) -> None:
 
     site.kubectl("""patch configmap tuning -p '{"data": {"ETCD_MAX_WALS": "8"}}'""")
     operator.shows("plan restart", "no way back from the change of configmaps/tuning")
+
+    site.kubectl("set env sts/etcd ETCD_MAX_WALS-")
+    operator.request("restart")
+    site.kubectl("delete configmap tuning")
     site.run(site.hosts[:1], "systemctl kill -s CONT heal")
