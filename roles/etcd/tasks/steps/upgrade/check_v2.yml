@@ -25,8 +25,14 @@
       - "{{ etcd_seen.process.shape.image | default('') }}"
   register: etcd_v2
   changed_when: false
-  failed_when: etcd_v2.rc == 127
+  failed_when: false
   check_mode: false
+
+- name: Check that etcdutl has read the log
+  ansible.builtin.assert:
+    that: etcd_v2.rc != 127
+    fail_msg: "{{ inventory_hostname }}: {{ etcd_v2.stderr | default('') }}"
+    quiet: true
 
 - name: Check that the log has no v2 data
   vars:
