@@ -64,7 +64,8 @@ pub(super) fn exit_status(typed: &[String], result: Result<u8, CommandError>) ->
     let ended = result.unwrap_or_else(|error| error.report(false));
     let has_unknown =
         Setting::parse_for_member(&typed.join(",")).is_ok_and(|all| all.iter().any(Setting::is_unknown));
-    let was_refused = [status::CANNOT_START, status::UNREACHABLE, status::REFUSED].contains(&ended);
+    let was_refused =
+        [status::CANNOT_START, status::FAILED, status::UNREACHABLE, status::REFUSED].contains(&ended);
     if has_unknown && was_refused { status::USAGE } else { ended }
 }
 

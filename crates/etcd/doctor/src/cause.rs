@@ -107,6 +107,7 @@ pub(crate) enum Cause {
     // a member that is down
     Killed,
     DataUnusable,
+    FirstStart,
     Exits {
         error: String,
     },
@@ -275,7 +276,10 @@ impl Cause {
             Self::Client(fault) => fault.lacks_cause(),
             other => matches!(
                 other,
-                Self::NotServing { .. } | Self::Hangs | Self::Planned(Reason::Disconnected(_))
+                Self::NotServing { .. }
+                    | Self::Hangs
+                    | Self::FirstStart
+                    | Self::Planned(Reason::Disconnected(_))
             ),
         }
     }
@@ -356,6 +360,7 @@ impl Cause {
             Self::Unfinished => "not-examined",
             Self::RequestFails { .. } => "request-fails",
             Self::ClientSays { .. } => "client",
+            Self::FirstStart => "first-start",
             Self::Killed => "killed",
             Self::DataUnusable => "data-unusable",
             Self::Exits { .. } => "exits",

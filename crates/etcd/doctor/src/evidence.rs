@@ -67,7 +67,10 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
     lines.extend(member.state.ignored.iter().map(|line| printable(line)));
     lines.extend(unrecognized(member));
     lines.extend(member.state.unused.iter().map(|path| {
-        format!("{path} has settings, but the {} does not read it", member.setup.launcher_name())
+        format!(
+            "{path} has settings, but the {} does not read it: move them into a file that it reads",
+            member.setup.launcher_name()
+        )
     }));
     if !works {
         let peer = member.setup.peer();

@@ -5,6 +5,9 @@
 /// Parts of messages, with `|` between alternatives, each with its remedy. The first row that matches counts.
 pub(crate) type Remedies = [(&'static str, &'static str)];
 
+/// The beginning of the evidence for a remedy.
+pub(crate) const QUOTED: &str = "etcd logs: ";
+
 /// For the answer to a client's request.
 pub(crate) const OF_REQUESTS: &Remedies = &[
     ("timed out|no route to host", "open the way from its host to that port"),
@@ -14,6 +17,7 @@ pub(crate) const OF_REQUESTS: &Remedies = &[
         "no answer in http/1",
         "give it the scheme of that port, such as `protocol: https`, or the port for HTTP",
     ),
+    ("writes with the v2 api", "move Patroni to its section etcd3, or give vip-manager dcs-type patroni"),
     ("private key", "give it a key in PEM without a passphrase"),
     ("user name is empty", "give it the name and the password of a user of etcd"),
     ("authentication failed", "correct its user or its password"),
@@ -105,9 +109,41 @@ pub(crate) const OF_ETCD: &Remedies = &[
         "certificate authentication failed",
         "let peer-cert-allowed-cn and peer-cert-allowed-hostname fit the certificates of all members",
     ),
+    ("http response to https|malformed http response", "use the same scheme in the URLs of both sides"),
+    ("${|$(", "write the value itself: neither an EnvironmentFile nor etcd's own file expands variables"),
     (
-        "does not look like a tls handshake|http response to https",
-        "use the same scheme in the URLs of both sides",
+        "expected ip in url for binding",
+        "give the listen URLs an address, such as 0.0.0.0, and only the advertised ones a name",
+    ),
+    (
+        "invalid value|url scheme must|url address does not|url must not|cannot unmarshal|is not a valid flag",
+        "correct the value that it quotes. A URL has the form http://HOST:PORT, and a list has commas without spaces",
+    ),
+    (
+        "certificate is valid for|any ip sans|does not match any of dnsnames",
+        "issue that member's certificate with this address, too. etcd also checks the address from which a peer connects",
+    ),
+    ("signed by unknown authority", "give all members the same CA, and certificates that it has signed"),
+    ("incompatible key usage", "issue that certificate with both serverAuth and clientAuth"),
+    (
+        "keyfile and certfile|must be provided for client url|cannot listen on tls",
+        "set a certificate and its key for each https URL, or use http",
+    ),
+    (
+        "no such host|failed to resolve|failed resolving|srv records|server misbehaving",
+        "correct that name, or let all hosts resolve it",
+    ),
+    (
+        "cluster status check|discovery failed|discovery cluster|discovery:|multiple discovery",
+        "remove the setting for discovery, and list the members in initial-cluster",
+    ),
+    (
+        "file already locked|another etcd process|cannot lock",
+        "stop the other etcd that uses this directory, or give each its own data-dir",
+    ),
+    (
+        "unsupported platform|unsupported architecture",
+        "install a release that supports this architecture, or set ETCD_UNSUPPORTED_ARCH",
     ),
 ];
 
@@ -119,7 +155,7 @@ const OF_ALL: &Remedies = &[
     ("read-only file system", "let it write there: check the mount, and ReadWritePaths of its unit"),
     (
         ": permission denied|] permission denied",
-        "give its user access to that path, and to the directories above it",
+        "give its user access to that path, and to the directories above it. It has to own a data directory, with mode 0700",
     ),
     ("exec format error", "install the program for the architecture of its host"),
     ("no module named", "install that package for its Python"),

@@ -5,6 +5,7 @@
 
 mod certificates;
 mod clients;
+mod founding;
 mod gateway;
 mod later;
 mod load;
@@ -85,16 +86,22 @@ fn add_remedy(cluster: &Cluster, finding: &mut Finding) {
     let [Step::Look { host, look: Look::Log }] = &finding.advice.steps[..] else { return };
     let lines = match (&finding.reason, cluster.member(host)) {
         (Cause::Exits { error }, _) => vec![error.clone()],
-        (cause, Some(member)) if cause.is_symptom() => evidence::errors(member, false),
+        (cause, Some(member)) if cause.is_symptom() => {
+            // The others may log why they reject it.
+            let all = cluster.others(member).chain([member]);
+            all.flat_map(|it| evidence::errors(it, cluster.is_healthy(it))).collect()
+        }
         _ => return,
     };
 
     if let Some((line, remedy)) =
         lines.iter().rev().find_map(|line| Some((line, remedies::find(OF_ETCD, line)?)))
     {
-        finding.evidence.extend(finding.reason.is_symptom().then(|| line.clone()));
+        finding
+            .evidence
+            .extend(finding.reason.is_symptom().then(|| line.replacen("its log: ", remedies::QUOTED, 1)));
         finding.advice.condition =
-            Some(format!("{remedy}. Then start it again; to read the rest of its log"));
+            Some(format!("{remedy}. Restart it if it has stopped, or its settings change; to read its log"));
     }
 }
 

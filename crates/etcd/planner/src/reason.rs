@@ -276,7 +276,7 @@ impl fmt::Display for Reason {
                 .to_owned(),
             Self::TwoClusters(hosts) => format!(
                 "the hosts have data of different clusters ({}): find out which one the clients use, and move the \
-                 data of the others aside with etcd.yml -t etcd_purge -l HOST",
+                 data of the others aside, in a project with etcd.yml -t etcd_purge -l HOST",
                 list(&hosts.iter().map(|(host, id)| format!("{host}: {id}")).collect::<Vec<_>>())
             ),
             Self::NameTaken { host, name } => {

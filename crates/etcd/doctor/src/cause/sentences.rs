@@ -112,6 +112,7 @@ impl fmt::Display for Cause {
             Self::Unfinished => say!("the examination was not finished, so a fault may be hidden"),
             Self::RequestFails { client, why } => say!("{client} does not work with its settings: {why}"),
             Self::ClientSays { client, words } => say!("{client} reports: {words}"),
+            Self::FirstStart => say!("etcd is starting a new cluster, and has not finished that"),
             Self::Killed => say!("something kills etcd again and again"),
             Self::DataUnusable => say!("etcd is not running, and must not start with the data that it has"),
             Self::Exits { error } => say!("etcd ends with an error: {error}"),

@@ -135,9 +135,20 @@ fn other_ca(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     }
     let mut obstacle = Obstacle::new(Cause::OtherCa(own.path.clone()));
     obstacle.finding.evidence.push(format!(
-        "{} and {} trust {}; this is {}",
+        "{} and {} trust {}; this is {}, with another key",
         first.label, second.label, theirs.issuer, own.issuer
     ));
+    let path = member.setup.path("peer-cert-file");
+    if let Some(signed) = member
+        .state
+        .certificates
+        .iter()
+        .find(|it| Some(&it.path) == path.as_ref() && it.trusted == Some(true))
+    {
+        obstacle = obstacle
+            .provided(&format!("first have their CA issue {}, which this one has signed", signed.path));
+    }
+
     let source = Source::File { host: first.label.clone(), path: theirs.path.clone() };
     let obstacle = obstacle.fixed_by(vec![Repair::Certify(own.path.clone(), source)]);
     Some(Obstacle { is_immediate: !cluster.is_healthy(member), ..obstacle })

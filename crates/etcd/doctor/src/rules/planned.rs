@@ -3,7 +3,7 @@
 use quorate_planner::facts::Oddity;
 use quorate_planner::{Cure, Doubt, Due, Kind, Reason, Request};
 
-use super::{certificates, is_acute, later, membership, network, space, start};
+use super::{certificates, founding, is_acute, later, membership, network, space};
 use crate::cause::Cause;
 use crate::cluster::{Cluster, Planned};
 use crate::treatment::{Finding, Look, Step, Treat as _, finding};
@@ -41,7 +41,9 @@ pub(super) fn with_causes(cluster: &Cluster, known: &Planned, found: &[Finding])
         }
         Reason::Due(Due::Expiring { .. }) => certificates::expiring(cluster, false),
         Reason::Due(Due::CaExpiring { seconds: 1.., .. }) => certificates::expiring(cluster, true),
-        _ => Vec::from_iter(membership::with_cause(cluster, known)),
+        _ => Vec::from_iter(
+            founding::instead_of(cluster, known).or_else(|| membership::with_cause(cluster, known)),
+        ),
     };
     if measured.is_empty() { vec![as_it_is(cluster, known)] } else { measured }
 }
@@ -58,11 +60,6 @@ fn is_explained(cluster: &Cluster, known: &Planned, found: &[Finding]) -> bool {
         | Reason::NotMember(host)
         | Reason::Unmounted { host, .. }
         | Reason::DataElsewhere { host, .. } => hiding.any(|it| it.concerns(host)),
-        Reason::NothingLeft(None)
-            if !cluster.members.is_empty() && cluster.members.iter().all(start::has_failed_first_start) =>
-        {
-            true
-        }
         Reason::MajorityLost { .. } | Reason::NothingLeft(_) | Reason::TwoClusters(_) => {
             hiding.next().is_some()
         }

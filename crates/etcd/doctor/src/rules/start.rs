@@ -123,6 +123,7 @@ pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> 
         matches!(
             it.reason,
             Cause::Planned(MajorityLost { .. } | NothingLeft(_) | NeverStarted(_) | TwoClusters(_))
+                | Cause::FirstStart
         )
     });
     // a host that has no member yet, or has been purged, is not down
@@ -163,18 +164,11 @@ pub(super) fn unexplained(cluster: &Cluster, known: &[Finding]) -> Vec<Finding> 
     all
 }
 
-/// Whether etcd has ended while it was creating its first log, so that it has never had data.
-pub(super) fn has_failed_first_start(member: &Member) -> bool {
-    let is_creating =
-        |text: &str| ["create wal error", "failed to create WAL"].iter().any(|sign| text.contains(sign));
-    member.last_error().is_some_and(|error| is_creating(&error.text))
-}
-
 fn stopped(cluster: &Cluster, member: &Member) -> Finding {
     let setup = &member.setup;
     let new = |cause| finding(Kind::Down, cause).on(member).shown_by(launcher_evidence(member));
     let is_looping = setup.property("SubState").starts_with("auto-restart") || setup.pid().is_some();
-    if !cluster.has_usable_data(member) && !has_failed_first_start(member) {
+    if !cluster.has_usable_data(member) {
         let finding = new(Cause::DataUnusable);
         let purpose =
             "it can be replaced once the other members have a quorum; until then, its log may say more";
@@ -214,8 +208,12 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
             new(Cause::Stopped(Stop::ManifestMoved(setup.launcher.name.clone())))
         }
         _ if is_empty => new(Cause::Stopped(Stop::NoData)),
-        (Some(_), _) => {
-            new(Cause::Stopped(Stop::Unknown)).provided("if you have removed the cause of that error")
+        (Some(error), _) => {
+            let if_late = "if that address or path appears only late in a boot, give the unit Restart=on-failure and RestartSec=5";
+            let may_be_late = ["cannot assign", "no such file"].iter().any(|sign| error.text.contains(sign));
+            new(Cause::Stopped(Stop::Unknown))
+                .shown_by(may_be_late.then(|| if_late.to_owned()))
+                .provided("if you have removed the cause of that error")
         }
         (None, _) => new(Cause::Stopped(Stop::Unknown)),
     };

@@ -11,7 +11,7 @@ use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberClient};
 use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
 use quorate_host::surroundings::ClientFiles;
 use quorate_host::{Question, Reading};
-use quorate_planner::clients::{Fault, UnitState};
+use quorate_planner::clients::{Api, Fault, UnitState};
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
@@ -33,6 +33,8 @@ impl Inspected {
         let unread = join_all(all().filter(is_unread).map(|it| of_patroni(context, it))).await;
         traces.extend(unread.into_iter().filter(|(_, trace)| trace.failure.is_some()));
 
+        traces.extend(all().filter_map(|one| all().find_map(|other| namesake(one, other))));
+
         for fault in faults {
             if let Fault::ApiServer { host, .. } = fault {
                 let client =
@@ -42,6 +44,17 @@ impl Inspected {
         }
         traces
     }
+}
+
+/// Two clusters may have the same scope on purpose, so this is only evidence.
+fn namesake(one: &Instance, other: &Instance) -> Option<(String, ClientTrace)> {
+    let note = format!(
+        "its keys are below {}, and those of the same scope on {} below {}, so these are two clusters, each with its own primary. \
+         For one cluster, they need the same namespace",
+        one.prefix, other.host, other.prefix
+    );
+    let trace = ClientTrace { notes: vec![note], ..ClientTrace::new(Reading::Seen(String::new())) };
+    (one.scope() == other.scope() && one.prefix < other.prefix).then(|| (one.program().to_string(), trace))
 }
 
 async fn ask(context: &EtcdContext, host: &str, client: TracedClient) -> ClientTrace {
@@ -96,6 +109,9 @@ async fn of_vip_manager(context: &EtcdContext, patroni: &Instance) -> Option<(St
                 Ok(format!("{url} answers `{awaited}` for {key}, as it expects"))
             }
             Ok(Some(_)) => Ok(format!("{url} answers another value than `{awaited}` for {key}")),
+            Ok(None) if patroni.api == Api::V2 => {
+                Err(format!("it reads {key} with etcd's v3 API, and its Patroni writes with the v2 API"))
+            }
             Ok(None) if *key == leader => Ok(format!("{url} has no key {key}")),
             Ok(None) => Err(format!("it asks for {key}, and its Patroni writes {leader}")),
             Err(why) => Err(format!("its request to {url} fails: {why}")),
