@@ -193,7 +193,7 @@ impl Diagnosis {
             return "No problem was found. Disks and the network are not measured in pods.".to_owned();
         }
         if !self.evidence.is_empty() {
-            return "The cluster works, but the settings above are not in effect.".to_owned();
+            return "The cluster works, but check whether you intend what was seen above.".to_owned();
         }
         let is_idle = self.members.iter().all(|it| it.fsync_ms.is_none());
         format!(
