@@ -35,7 +35,7 @@
     - etcd_wal != ''
     - not etcd_adopted
 
-# Before a member is announced or started: it would end at once, with the reason only in its log.
+# Before a member is announced or started: it would exit at once, with the reason only in its log.
 - name: Find directories above the data that are closed to etcd's user
   etcd_host_facts:
     data: "{{ etcd_data }}"

@@ -3,7 +3,7 @@
 //! * The member has lost its data. It would vote without knowing its earlier votes, and confirmed writes could be lost.
 //! * Its settings have `force-new-cluster`, a quota below the size of its store, or a certificate that has expired,
 //!   while the cluster has a quorum. Without one, `force-new-cluster` may be just what the playbook is for.
-//! * It runs, and etcd ends in a trial of its next start. That also refuses a stop, unless it is one for good.
+//! * It runs, and etcd fails in a trial of its next start. That also refuses a stop, unless it is one for good.
 //!
 //! In: a task that starts or stops etcd. Out: nothing, or a [`RefusedStep`]. The host is queried first, and the cluster only if
 //! something is suspicious.

@@ -251,7 +251,7 @@ impl fmt::Display for Hazard {
             Self::Expired(file) => write!(f, "the other members would reject it: {file} has expired"),
             Self::Denied(denied @ Denied { path, rights, user, .. }) => write!(
                 f,
-                "it would end at once: {path} has the {rights}, so the user {user} cannot write it. Run there: {}",
+                "it would exit at once: {path} has the {rights}, so the user {user} cannot write it. Run there: {}",
                 denied.repair(quorate_value::quote::shell).join(" && ")
             ),
         }

@@ -90,7 +90,7 @@ impl Set {
                     break;
                 }
                 return Err(Error::Failed(format!(
-                    "the pod {} has a preStop hook, which may remove its member, and etcd could not be ended with sh before that",
+                    "the pod {} has a preStop hook, which may remove its member, and etcd could not be stopped with sh before that",
                     pod.name()
                 )));
             }

@@ -54,9 +54,9 @@ impl Refusal {
         let words = self.words.trim_end_matches('.');
         match &self.release {
             None if self.is_foreseen => format!("it would not serve: {words}"),
-            None => format!("it would end at once, as in a trial start: {words}"),
+            None => format!("it would exit at once, as in a trial start: {words}"),
             Some(OtherRelease { installed, needed, .. }) => format!(
-                "it would end at once, as in a trial start of {installed} with a copy of its data: {words}. The data needs \
+                "it would exit at once, as in a trial start of {installed} with a copy of its data: {words}. The data needs \
                  etcd {needed}"
             ),
         }

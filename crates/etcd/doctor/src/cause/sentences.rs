@@ -72,7 +72,7 @@ impl fmt::Display for Cause {
             }
             Self::OutOfMemory { limit: None } => say!("the kernel kills it for lack of memory"),
             Self::StartTimeout { limit } => {
-                say!("systemd ends it after its TimeoutStartSec of {limit}, before it is ready")
+                say!("systemd stops it after its TimeoutStartSec of {limit}, before it is ready")
             }
             Self::Hazard(Hazard::ForcesNewCluster(_)) => {
                 say!("force-new-cluster would throw all other members out")
@@ -115,7 +115,7 @@ impl fmt::Display for Cause {
             Self::FirstStart => say!("etcd is starting a new cluster, and has not finished that"),
             Self::Killed => say!("something kills etcd again and again"),
             Self::DataUnusable => say!("etcd is not running, and must not start with the data that it has"),
-            Self::Exits { error } => say!("etcd ends with an error: {error}"),
+            Self::Exits { error } => say!("etcd exits with an error: {error}"),
             Self::Stopped(Stop::NoKubelet) => say!("etcd is not running, because kubelet is not"),
             Self::Stopped(Stop::ManifestMoved(path)) => {
                 say!("etcd is not running: its manifest was moved to {path}")
@@ -135,7 +135,7 @@ impl fmt::Display for Cause {
                 "it was added again, but has started as a former member: with old data, or with initial-cluster-state new"
             ),
             Self::Removed(Removal::WithData) => {
-                say!("its member was removed from the cluster, so etcd ends at each start")
+                say!("its member was removed from the cluster, so etcd exits at each start")
             }
             Self::Removed(Removal::WithoutData) => {
                 say!("etcd is set up there, but is not in the member list")

@@ -53,7 +53,7 @@ fn own_problem(cluster: &Cluster, member: &Member, certificate: &Certificate) ->
     let flawed = |flaw| new(Cause::Certificate(path.clone(), flaw));
     let Some(end) = certificate.not_after else { return Some(flawed(Flaw::Unreadable)) };
     if end <= cluster.now {
-        let mut obstacle = new(Cause::Expired(path.clone())).shown_by(format!("it ended on {}", date(end)));
+        let mut obstacle = new(Cause::Expired(path.clone())).shown_by(format!("it expired on {}", date(end)));
         (obstacle.finding, obstacle.fix) = renew(cluster, member, certificate, obstacle.finding);
         return Some(obstacle);
     }

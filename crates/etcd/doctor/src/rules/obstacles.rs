@@ -479,7 +479,7 @@ fn out_of_memory(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     }
     let lift = limit.map(|_| vec![Repair::Lift(Limit::OfUnit, setup.launcher.name.clone())]);
     let obstacle = Obstacle::new(Cause::OutOfMemory { limit }).fixed_by(lift);
-    let obstacle = obstacle.shown_by(format!("the {} has ended with oom-kill", setup.launcher_name()));
+    let obstacle = obstacle.shown_by(format!("the {} has failed with oom-kill", setup.launcher_name()));
     Some(Obstacle {
         is_immediate: true,
         ..obstacle.or_look("give it more memory; to see what uses it", Look::Memory)

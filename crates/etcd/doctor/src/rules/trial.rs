@@ -17,7 +17,7 @@ const WORKS: &str = "a trial start works";
 pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let (setup, Trial::Refused(refusal)) = (&member.setup, &member.trial) else { return None };
     let evidence =
-        format!("{}{}", if refusal.is_foreseen { "" } else { "a trial start ends with: " }, refusal.words);
+        format!("{}{}", if refusal.is_foreseen { "" } else { "a trial start fails with: " }, refusal.words);
     if let Some(release) = &refusal.release {
         return Some(other_release(member, release).shown_by(evidence));
     }
@@ -107,7 +107,7 @@ pub(super) fn with_results(cluster: &Cluster, finding: &Finding) -> Finding {
             Some(Ok(Trial::Refused(refusal))) => {
                 checked.evidence.retain(|line| !line.starts_with(WORKS));
                 checked.evidence.push(format!(
-                    "{settings} is only a first step on {}, after which etcd ends with: {}",
+                    "{settings} is only a first step on {}, after which etcd fails with: {}",
                     member.label, refusal.words
                 ));
             }

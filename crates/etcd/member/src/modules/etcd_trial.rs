@@ -37,7 +37,7 @@ pub struct EtcdTrial;
 
 static SPEC: Spec = Spec::new(
     "etcd_trial",
-    "Starts etcd as the next start of a member would, but cut off from the network and from its files. `refusal` is what etcd ends with; a trial that proves nothing is a warning.",
+    "Starts etcd as the next start of a member would, but cut off from the network and from its files. `refusal` is the error with which etcd exits; a trial that proves nothing is a warning.",
 )
 .collection("quorate.etcd")
 .params(&[

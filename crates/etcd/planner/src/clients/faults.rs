@@ -57,7 +57,7 @@ fn after_fatal(error: &str) -> &'static str {
 pub enum Fault {
     #[error("{unit} is not running on {host}; `journalctl -u {}` there shows why", shell(.unit))]
     Stopped { host: String, unit: String },
-    #[error("Patroni on {host} ends with an error: {error}. {}", after_fatal(.error))]
+    #[error("Patroni on {host} exits with an error: {error}. {}", after_fatal(.error))]
     Ends { host: String, error: String },
     #[error(
         "Patroni on {0} has no key in etcd, and its host does not answer: start the host, or delete it from the \
@@ -528,7 +528,7 @@ mod tests {
         #[rustfmt::skip] // read in columns
         let cases: &[(Change, Severity, &str, &str)] = &[
             (|c, _| c.patronis[1].state = UnitState::Failed, Broken, "patroni is not running on r", "'systemctl start patroni' -i x"),
-            (|c, _| c.patronis[1].fatal = Some("system ID mismatch".into()), Broken, "Patroni on r ends with an error: system ID mismatch. Its data directory", ""),
+            (|c, _| c.patronis[1].fatal = Some("system ID mismatch".into()), Broken, "Patroni on r exits with an error: system ID mismatch. Its data directory", ""),
             (|c, _| drop(keys(c).members.remove("r")), Broken, "Patroni on r does not work: it has no key", "sync --clients -i x"),
             (|c, _| keys(c).members.get_mut("p").unwrap().age = Duration::from_secs(16), Broken, "Patroni on p does not work: it does not renew", "sync --clients -i x"),
             (|c, _| { c.patronis[1].state = UnitState::Unreachable; keys(c).members.remove("r"); }, Broken, "Patroni on r has no key", ""),

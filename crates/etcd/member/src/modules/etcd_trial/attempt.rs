@@ -129,7 +129,7 @@ impl Attempt<'_> {
         })?;
         match ending {
             Ending::Ends(words) if OF_SANDBOX.iter().any(|part| words.contains(part)) => {
-                Err(format!("it has ended with: {words}"))
+                Err(format!("it has exited with: {words}"))
             }
             ending => Ok(ending),
         }
@@ -199,7 +199,7 @@ impl Attempt<'_> {
             self.ctx.sleep(PAUSE).map_err(|failure| io::Error::other(failure.message().to_owned()))?;
         }
         Err(io::Error::other(format!(
-            "etcd has neither served nor ended within {} s",
+            "etcd has neither served nor exited within {} s",
             began.elapsed().as_secs()
         )))
     }
