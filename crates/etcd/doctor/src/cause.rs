@@ -25,6 +25,10 @@ pub(crate) enum Cause {
         client: String,
         words: String,
     },
+    ClientsApart {
+        client: String,
+        why: String,
+    },
     // a start, and what it fails on
     NoStart(Box<Cause>),
     NextStartFails(Box<Cause>),
@@ -359,7 +363,7 @@ impl Cause {
             Self::UnreadCa(_) => "unread-ca",
             Self::Unfinished => "not-examined",
             Self::RequestFails { .. } => "request-fails",
-            Self::ClientSays { .. } => "client",
+            Self::ClientSays { .. } | Self::ClientsApart { .. } => "client",
             Self::FirstStart => "first-start",
             Self::Killed => "killed",
             Self::DataUnusable => "data-unusable",

@@ -9,7 +9,6 @@ use quorate_host::excerpt::{is_complaint, last_distinct, printable};
 use quorate_host::log::UNRECOGNIZED;
 use quorate_host::surroundings::Line;
 use quorate_planner::facts::Health;
-use quorate_settings::trial::Trial;
 use serde::Serialize;
 
 use crate::cluster::{Cluster, Member};
@@ -38,7 +37,7 @@ pub(crate) fn all(cluster: &Cluster) -> Vec<Evidence> {
             Reading::Absent => vec!["no log of it was found".to_owned()],
             Reading::Unknown(why) => vec![format!("its log was not read, since {why}")],
         };
-        (name.clone(), [log, trace.notes.clone()].concat())
+        (name.clone(), [log, trace.notes.clone(), Vec::from_iter(trace.unreached.clone())].concat())
     });
 
     let each = members.chain(pods).chain(clients).filter(|(_, lines)| !lines.is_empty());
@@ -61,6 +60,12 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
     let mut lines =
         if works && cluster.traces.is_empty() { repeated(cluster, member) } else { errors(member, works) };
     lines.extend(refused_requests(member));
+    if works && let Some(line) = member.logged(RECENT, &["verification error"]).last() {
+        lines.push(format!(
+            "it has rejected a signature, so somebody has another key or CA: {}",
+            printable(&line.text)
+        ));
+    }
     lines.extend(
         member.setup.pending().into_iter().chain(member.setup.ignored()).map(|line| printable(&line)),
     );
@@ -76,9 +81,6 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
         let peer = member.setup.peer();
         if crate::setup::is_loopback(&peer) && seen.members.len() > 1 {
             lines.push(format!("its peer URL is {peer}, which no other host can reach"));
-        }
-        if cluster.is_down(member) && member.last_error().is_some() && member.trial == Trial::Starts {
-            lines.push("a trial start works with its settings, without its data and its network".to_owned());
         }
         let proxies = &member.state.proxies;
         lines.extend((!proxies.is_empty()).then(|| {

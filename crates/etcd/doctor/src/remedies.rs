@@ -66,6 +66,7 @@ pub(crate) const OF_CLIENTS: &Remedies = &[
         "unrecognized configuration parameter|invalid value for parameter|could not access file|could not map anonymous",
         "correct that parameter with `patronictl edit-config` or in its file, or provide what it asks for",
     ),
+    ("failed to resolve host", "correct that name in its settings, or let its host resolve it"),
     ("invalid locale", "install that locale, or choose one that the host has"),
     (
         "too many clients|connection slots are reserved|exceeds max_wal_senders",
@@ -150,12 +151,19 @@ pub(crate) const OF_ETCD: &Remedies = &[
 /// For errors of the operating system, in any program.
 const OF_ALL: &Remedies = &[
     ("address already in use", "stop the program that has this port, or choose another one"),
-    ("cannot assign requested address", "let it listen on an address that its host has"),
+    (
+        "cannot assign requested address",
+        "let it listen on an address that its host has. For a name such as localhost, check /etc/hosts",
+    ),
     ("no space left", "make room on that disk"),
     ("read-only file system", "let it write there: check the mount, and ReadWritePaths of its unit"),
     (
         ": permission denied|] permission denied",
         "give its user access to that path, and to the directories above it. It has to own a data directory, with mode 0700",
+    ),
+    (
+        "operation not permitted",
+        "give it the privileges for that: check User and the capabilities in its unit",
     ),
     ("exec format error", "install the program for the architecture of its host"),
     ("no module named", "install that package for its Python"),

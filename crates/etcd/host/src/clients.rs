@@ -166,6 +166,8 @@ pub struct TracedClient {
     pub log: Option<String>,
     /// The data directory of its PostgreSQL.
     pub data: Option<String>,
+    /// The addresses at which it has to reach the others of its cluster, each after words for it.
+    pub siblings: Vec<(String, String)>,
     /// The name of its static pod.
     pub pod: Option<String>,
     /// Its request, if that goes over HTTP.
@@ -205,13 +207,22 @@ pub struct ClientTrace {
     pub notes: Vec<String>,
     /// Why its request fails, if it does so at each of its endpoints.
     pub failure: Option<String>,
+    /// Why it does not reach another one of its cluster.
+    #[serde(default)]
+    pub unreached: Option<String>,
 }
 
 impl ClientTrace {
     /// From the text of its log.
     pub fn new(log: crate::Reading<String>) -> Self {
         let latest = log.seen().map(|text| crate::excerpt::latest(text)).unwrap_or_default();
-        Self { log: log.map(|text| crate::excerpt::of_log(&text)), latest, notes: Vec::new(), failure: None }
+        Self {
+            log: log.map(|text| crate::excerpt::of_log(&text)),
+            latest,
+            notes: Vec::new(),
+            failure: None,
+            unreached: None,
+        }
     }
 
     /// Takes a sentence for each endpoint.

@@ -72,7 +72,9 @@ impl fmt::Display for Cause {
             }
             Self::OutOfMemory { limit: None } => say!("the kernel kills it for lack of memory"),
             Self::StartTimeout { limit } => {
-                say!("systemd stops it after its TimeoutStartSec of {limit}, before it is ready")
+                say!(
+                    "systemd stops it after its TimeoutStartSec of {limit}, since it has not seen it get ready"
+                )
             }
             Self::Hazard(Hazard::ForcesNewCluster(_)) => {
                 say!("force-new-cluster would throw all other members out")
@@ -112,7 +114,8 @@ impl fmt::Display for Cause {
             Self::Unfinished => say!("the examination was not finished, so a fault may be hidden"),
             Self::RequestFails { client, why } => say!("{client} does not work with its settings: {why}"),
             Self::ClientSays { client, words } => say!("{client} reports: {words}"),
-            Self::FirstStart => say!("etcd is starting a new cluster, and has not finished that"),
+            Self::FirstStart => say!("etcd has tried to found a new cluster, and has not got that far"),
+            Self::ClientsApart { client, why } => say!("{client} does not reach another one: {why}"),
             Self::Killed => say!("something kills etcd again and again"),
             Self::DataUnusable => say!("etcd is not running, and must not start with the data that it has"),
             Self::Exits { error } => say!("etcd exits with an error: {error}"),

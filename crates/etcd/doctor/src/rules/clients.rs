@@ -58,6 +58,9 @@ fn own_words((client, trace): &(String, ClientTrace)) -> Option<Finding> {
     let (cause, remedy) = if let Some(why) = trace.failure.clone() {
         let remedy = remedies::find(OF_REQUESTS, &why).unwrap_or("correct that");
         (Cause::RequestFails { client, why }, remedy)
+    } else if let Some(why) = trace.unreached.clone() {
+        let remedy = "replication and failover need that: let it be one address at which that host listens, and open its port";
+        (Cause::ClientsApart { client, why }, remedy)
     } else {
         let known = |line: &String| Some((line.clone(), remedies::find(OF_CLIENTS, line)?));
         let (words, remedy) = trace.latest.iter().rev().find_map(known)?;

@@ -26,9 +26,12 @@ pub(super) fn instead_of(cluster: &Cluster, known: &Planned) -> Option<Finding> 
     let plain = as_it_is(cluster, known);
 
     match &*known.reason {
-        Reason::NothingLeft(None) if all.iter().all(|member| is_empty(member) && is_founding(member)) => {
-            let purpose = "check its settings for a first start, such as discovery; its log may say more";
-            Some(Finding { reason: Cause::FirstStart, ..plain }.look(all.first()?, purpose, Look::Log))
+        Reason::NothingLeft(None) if all.iter().all(is_empty) => {
+            let first = all.iter().find(|member| is_founding(member))?;
+            let plain = plain
+                .shown_by(["if the cluster has had data, mount its disks or restore it instead".to_owned()]);
+            let purpose = "check its settings for a first start; its log may say more";
+            Some(Finding { reason: Cause::FirstStart, ..plain }.look(first, purpose, Look::Log))
         }
         Reason::MajorityLost { .. } if all.iter().all(|member| is_empty(member) || is_new(member)) => {
             let purpose = format!(
@@ -63,11 +66,10 @@ fn has_never_had_a_leader(cluster: &Cluster, member: &Member) -> bool {
         && data.revision.is_some_and(|revision| revision <= 1)
 }
 
-/// Whether it looks for its first peers, or has failed to create its first log.
+/// Whether a member without a log looks for its first peers, or has failed before it has created one.
 fn is_founding(member: &Member) -> bool {
-    let is_creating =
-        |text: &str| ["create wal error", "failed to create WAL"].iter().any(|sign| text.contains(sign));
     let discovers = member.setup.all_current().keys().any(|name| name.starts_with("discovery"));
-    discovers && member.setup.pid().is_some()
-        || member.last_error().is_some_and(|error| is_creating(&error.text))
+    let has_failed =
+        member.last_error().is_some() && member.setup.next("initial-cluster-state") != Some("existing");
+    discovers && member.setup.pid().is_some() || has_failed
 }

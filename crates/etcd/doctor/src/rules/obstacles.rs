@@ -380,7 +380,9 @@ fn address(_: &Cluster, member: &Member) -> Option<Obstacle> {
     let purpose = match member.setup.stored {
         Some(_) => format!("give the host {ip} again, which the other members know; to see its interfaces"),
         None => {
-            format!("set {name} to an address of the host, or to 0.0.0.0 behind a NAT; to see its interfaces")
+            format!(
+                "set all listen URLs with {ip} to an address of the host, or to 0.0.0.0 behind a NAT; to see its interfaces"
+            )
         }
     };
     Some(
@@ -492,6 +494,15 @@ fn start_timeout(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let ends = member.logged(600.0, &["start operation timed out"]);
     let last = ends.last().filter(|_| !cluster.is_healthy(member) && member.last_error().is_none())?;
     let limit = Some(setup.property("TimeoutStartUSec")).filter(|it| !["", "infinity"].contains(it))?;
+    let obstacle = Obstacle::new(Cause::StartTimeout { limit: limit.to_owned() })
+        .shown_by(format!("its journal: {}", last.text));
+    if let kind @ ("forking" | "oneshot" | "dbus") = setup.property("Type") {
+        let purpose = format!(
+            "its unit has Type={kind}, which does not suit etcd: set Type=notify, and start it; to see the unit"
+        );
+        return Some(Obstacle { is_immediate: true, ..obstacle.or_look(&purpose, Look::Unit) });
+    }
+
     // otherwise it only waits for the others
     let has_leader = cluster.facts.has_quorum() || cluster.inventory.hosts.len() == 1;
     // or more time would not help
@@ -499,12 +510,8 @@ fn start_timeout(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
         ["rejected connection", "certificate", "mismatch"].iter().any(|sign| line.text.contains(sign))
             && quorate_host::excerpt::is_complaint(&line.text)
     });
-    (has_leader && !is_rejected).then(|| Obstacle {
-        is_immediate: true,
-        ..Obstacle::new(Cause::StartTimeout { limit: limit.to_owned() })
-            .shown_by(format!("its journal: {}", last.text))
-            .fixed_by(vec![Repair::LiftStartTimeout])
-    })
+    (has_leader && !is_rejected)
+        .then(|| Obstacle { is_immediate: true, ..obstacle.fixed_by(vec![Repair::LiftStartTimeout]) })
 }
 
 /// The planner's hazards: the member would start, and harm its cluster.

@@ -183,6 +183,7 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
     let finding = match (member.last_error(), setup.launcher.runtime) {
         (Some(error), _)
             if is_looping
+                || is_empty && !is_edited_since_error(member)
                 || !(CHECKED.iter().any(|it| error.text.contains(it))
                     || member.state.edited.is_some() && is_edited_since_error(member))
                     && setup.launcher.runtime != Runtime::StaticPod =>

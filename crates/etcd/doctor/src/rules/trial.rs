@@ -25,12 +25,15 @@ pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let is_in_file = setup.configuration.is_some() && !has_flag;
     let is_rewritten = is_in_file && cluster.manages(&member.label);
     if let Some(name) = refusal.culprit.as_ref().filter(|_| !is_rewritten) {
+        let line = match setup.source(name).zip(setup.next(name)) {
+            Some((file, text)) => Look::Line { text: text.to_owned(), file: file.to_owned() },
+            None => Look::Log,
+        };
         let value = printable(&format!("{name}={}", setup.next(name).unwrap_or_default()));
         let obstacle = Obstacle::new(Cause::RefusedSettings { names: vec![name.clone()], is_in_file });
         let obstacle = obstacle.shown_by(evidence).shown_by(format!("{WORKS} without --{value}"));
         return Some(
-            obstacle
-                .or_look("correct its value, and start the member; to see where it is set", Look::Command),
+            obstacle.or_look("correct its value, and start the member; to see where it is set", line),
         );
     }
 

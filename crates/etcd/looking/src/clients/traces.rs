@@ -19,20 +19,30 @@ impl Inspected {
     /// The clients that these faults are about, each by a name such as `Patroni on db1`.
     pub async fn traces(&self, context: &EtcdContext, faults: &[Fault]) -> Vec<(String, ClientTrace)> {
         let all = || self.instances.iter().map(|(it, _)| it).filter(|it| it.state != UnitState::Unreachable);
-        let patronis = all().filter(|it| faults.iter().any(|fault| fault.is_about(it)));
-        let vips = all().filter(|it| faults.iter().any(|fault| fault.is_about_vip_of(it)));
+        let has_fault = |patroni: &Instance| faults.iter().any(|fault| fault.is_about(patroni));
 
-        let mut traces = join_all(patronis.map(|it| of_patroni(context, it))).await;
-        traces.extend(join_all(vips.map(|it| of_vip_manager(context, it))).await.into_iter().flatten());
+        let of_one = async |patroni: &Instance| {
+            let is_sibling = |other: &&Instance| {
+                other.prefix == patroni.prefix && other.host != patroni.host && !has_fault(other)
+            };
+            let mut client = TracedClient {
+                siblings: all().filter(is_sibling).flat_map(advertised).collect(),
+                ..patroni.traced.clone()
+            };
 
-        // Without a login, only its own request shows whether a Patroni is served.
-        let is_unread = |it: &&Instance| {
-            faults.contains(&Fault::Unread(it.scope().to_owned()))
-                && !faults.iter().any(|fault| fault.is_about(it))
+            // Its key shows that etcd serves it. Without a login, only its own request does.
+            if !has_fault(patroni) && !faults.contains(&Fault::Unread(patroni.scope().to_owned())) {
+                client.siblings.first()?;
+                client.request = None;
+            }
+            let (name, trace) = of_patroni(context, patroni, client).await;
+            (has_fault(patroni) || trace.failure.is_some() || trace.unreached.is_some())
+                .then_some((name, trace))
         };
-        let unread = join_all(all().filter(is_unread).map(|it| of_patroni(context, it))).await;
-        traces.extend(unread.into_iter().filter(|(_, trace)| trace.failure.is_some()));
+        let mut traces: Vec<_> = join_all(all().map(of_one)).await.into_iter().flatten().collect();
 
+        let vips = all().filter(|it| faults.iter().any(|fault| fault.is_about_vip_of(it)));
+        traces.extend(join_all(vips.map(|it| of_vip_manager(context, it))).await.into_iter().flatten());
         traces.extend(all().filter_map(|one| all().find_map(|other| namesake(one, other))));
 
         for fault in faults {
@@ -44,6 +54,13 @@ impl Inspected {
         }
         traces
     }
+}
+
+fn advertised(patroni: &Instance) -> impl Iterator<Item = (String, String)> {
+    patroni
+        .advertised
+        .iter()
+        .map(|(setting, address)| (format!("{setting} on {}", patroni.host), address.clone()))
 }
 
 /// Two clusters may have the same scope on purpose, so this is only evidence.
@@ -77,8 +94,12 @@ fn credentials(request: &ClientRequest) -> String {
     )
 }
 
-async fn of_patroni(context: &EtcdContext, patroni: &Instance) -> (String, ClientTrace) {
-    let mut trace = ask(context, &patroni.host, patroni.traced.clone()).await;
+async fn of_patroni(
+    context: &EtcdContext,
+    patroni: &Instance,
+    client: TracedClient,
+) -> (String, ClientTrace) {
+    let mut trace = ask(context, &patroni.host, client).await;
     trace.notes.extend(patroni.traced.request.as_ref().map(credentials));
     if !patroni.variables.is_empty() {
         trace.notes.push(format!("its process has the variables {}", patroni.variables.join(", ")));

@@ -73,6 +73,8 @@ pub struct Instance {
     pub(crate) vip_started: Option<i64>,
     /// Where it logs, and what it asks.
     pub(crate) traced: TracedClient,
+    /// The addresses that it gives the others, each after its setting.
+    pub(crate) advertised: Vec<(&'static str, String)>,
     /// The names of its variables.
     pub(crate) variables: Vec<String>,
     /// What its vip-manager asks, and the answer that it waits for.
@@ -100,8 +102,11 @@ pub fn unit_state(service: &Service) -> UnitState {
 fn traced(patroni: &Patroni, config: &Sources, section: &str, service: &Service) -> TracedClient {
     let etcd = |name| config.text(&format!("{section}.{name}"));
     let scheme = if patroni.has_tls { "https" } else { "http" };
+    // Patroni trims only the entries of `hosts`.
+    let untrimmed = etcd("host").filter(|host| host.starts_with(' '));
+    let endpoints = untrimmed.map_or_else(|| patroni.endpoints.clone(), |host| vec![host]);
     let request = ClientRequest {
-        urls: patroni.endpoints.iter().map(|endpoint| format!("{scheme}://{endpoint}")).collect(),
+        urls: endpoints.iter().map(|endpoint| format!("{scheme}://{endpoint}")).collect(),
         is_v2: patroni.api == Api::V2,
         key: patroni.prefix.clone(),
         ca: etcd("cacert"),
@@ -116,6 +121,7 @@ fn traced(patroni: &Patroni, config: &Sources, section: &str, service: &Service)
         log,
         data: config.text("postgresql.data_dir"),
         pod: None,
+        siblings: Vec::new(),
         request: Some(request),
     }
 }
@@ -299,6 +305,14 @@ impl Instance {
                 .environment
                 .split('\0')
                 .filter_map(|it| Some(it.split_once('=')?.0.to_owned()))
+                .collect(),
+            advertised: [("restapi.connect_address", 80), ("postgresql.connect_address", 5432)]
+                .into_iter()
+                .filter_map(|(name, port)| {
+                    config
+                        .text(name)
+                        .map(|it| (name, if it.contains(':') { it } else { format!("{it}:{port}") }))
+                })
                 .collect(),
             vip_request: None,
             facts: patroni,

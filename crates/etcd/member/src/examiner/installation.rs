@@ -27,7 +27,7 @@ const UNIT_DIRECTORIES: [&str; 6] = [
 ];
 const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,Result,UnitFileState,User,Group,SupplementaryGroups,\
     DynamicUser,RootDirectory,WorkingDirectory,MemoryMax,LimitNOFILE,NeedDaemonReload,FreezerState,FragmentPath,DropInPaths,\
-    TimeoutStartUSec";
+    TimeoutStartUSec,Type";
 /// Kubelet watches the first directory. A manifest in the second one was moved there to stop its pod.
 const MANIFEST_DIRECTORIES: [&str; 2] = ["/etc/kubernetes/manifests", "/etc/kubernetes"];
 const DATA_PARENTS: [&str; 6] = ["/var/lib", "/data", "/srv", "/opt", "/mnt", "/var"];

@@ -425,6 +425,8 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
             Some(Fault::Postgres { host, why: format!("has the state `{}`", key.state) })
         }
         Some(_) if !patroni.runs() => None,
+        // Its key keeps saying `running` while PostgreSQL crashes after each start. The settings are from its data directory.
+        Some(_) if patroni.is_idle && patroni.settings.is_some() => Some(Fault::Idle(host)),
         Some(_) if patroni.managed && !patroni.knows_config => Some(Fault::Outdated(host)),
         Some(_) if keys.leader.is_some() && !clients.leads(patroni) && !patroni.replicates => {
             Some(Fault::Postgres { host, why: "does not replicate".into() })

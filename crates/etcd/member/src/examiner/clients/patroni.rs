@@ -180,7 +180,8 @@ fn postgres(data: &str) -> Postgres {
     let mut identifier = [0; 8];
     let read =
         std::fs::File::open(file("global/pg_control")).and_then(|mut it| it.read_exact(&mut identifier));
-    let pid = text(file("postmaster.pid")).lines().next().and_then(|line| line.parse::<u32>().ok());
+    let state = text(file("postmaster.pid"));
+    let pid = state.lines().next().and_then(|line| line.parse::<u32>().ok());
     let runs = pid.is_some_and(|pid| Path::new(&format!("/proc/{pid}")).is_dir());
     let receives = |process: &Process| {
         let title = process.read("cmdline");
@@ -190,7 +191,7 @@ fn postgres(data: &str) -> Postgres {
         data: data.to_owned(),
         identifier: read.ok().map(|()| u64::from_ne_bytes(identifier)),
         settings: text(file("patroni.dynamic.json")).into(),
-        runs,
+        runs: runs && state.lines().nth(7).is_none_or(|status| status.trim() != "starting"),
         is_primary: runs && !file("standby.signal").exists() && !file("recovery.conf").exists(),
         replicates: runs && Process::all().iter().any(receives),
     }

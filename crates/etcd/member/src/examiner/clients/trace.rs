@@ -10,8 +10,10 @@ use quorate_host::surroundings::Hindrance;
 use quorate_host::{Reading, Unread};
 use quorate_http::{HttpError, HttpRequest, TlsOptions};
 use quorate_module::Ctx;
+use quorate_system::resolve::resolve;
 use serde_json::{Value as Json, json};
 use std::io::Read as _;
+use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
@@ -25,6 +27,10 @@ pub(in crate::examiner) fn trace(ctx: &Ctx, client: &TracedClient) -> ClientTrac
         client.data.as_ref().and_then(|data| failures_of_postgres(Path::new(data))).unwrap_or_default();
     trace.notes.extend(of_postgres.iter().map(|line| format!("PostgreSQL's log: {line}")));
     trace.latest.extend(of_postgres);
+    trace.unreached = client
+        .siblings
+        .iter()
+        .find_map(|(what, address)| Some(format!("{what} is {address}, which {}", connect(address).err()?)));
     let Some(request) = &client.request else { return trace };
 
     // The requests run as root, so the client's own access to its files is checked apart.
@@ -60,6 +66,24 @@ fn whole_log(ctx: &Ctx, client: &TracedClient) -> Result<Option<String>, Unread>
     text.extend(client.log.as_ref().map(|file| log::tail(file.as_ref())));
     text.extend(client.pod.as_deref().map(log::of_pod));
     Ok(Some(text).filter(|text| !text.is_empty()))
+}
+
+/// Connects to another host. An error continues the words "an address which".
+fn connect(address: &str) -> Result<(), String> {
+    let (host, port) = address
+        .rsplit_once(':')
+        .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)))
+        .ok_or("has no valid port")?;
+    let all = resolve(host.trim_matches(['[', ']'])).map_err(|_| "is not one host that it can resolve")?;
+
+    let mut why = "leads to its own host".to_owned();
+    for ip in all.into_iter().filter(|ip| !ip.is_loopback() && !ip.is_unspecified()) {
+        match TcpStream::connect_timeout(&(ip, port).into(), PATIENCE) {
+            Ok(_) => return Ok(()),
+            Err(error) => why = format!("fails from there: {error}"),
+        }
+    }
+    Err(why)
 }
 
 /// With `logging_collector`, these do not reach the journal.
