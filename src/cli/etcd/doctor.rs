@@ -126,6 +126,19 @@ fn doctor(mut args: Args) -> Result<u8, CommandError> {
     Ok(code)
 }
 
+/// A named host may have a client of any of the clusters, also if a package has started an etcd there.
+fn share_hosts(groups: &mut [discovery::Group], named: &[String]) {
+    let hosts_of = |group: &discovery::Group| -> Vec<String> {
+        group.members.iter().map(|member| member.host.name.clone()).chain(group.idle.clone()).collect()
+    };
+    let reached: Vec<String> = groups.iter().flat_map(hosts_of).collect();
+
+    for group in groups {
+        let own = hosts_of(group);
+        group.idle.extend(named.iter().filter(|host| reached.contains(host) && !own.contains(host)).cloned());
+    }
+}
+
 /// Writes a line for each cluster, with the input of the rules and their result.
 fn write_readings(path: &Path, clusters: Vec<Cluster>, diagnoses: &[Diagnosis]) -> Result<(), CommandError> {
     let mut text = String::new();
@@ -161,6 +174,7 @@ async fn examine_all(
             for host in groups.iter().flat_map(|it| &it.idle) {
                 display::warning(&format!("{host} has no member of etcd"));
             }
+            share_hosts(&mut groups, &args.hosts);
             return Ok(join_all(groups.into_iter().map(|group| async {
                 let login = context.run.shared.options.login.clone();
                 let options = selecting(args, &group) + &login;

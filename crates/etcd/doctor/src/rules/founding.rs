@@ -67,7 +67,7 @@ fn has_never_had_a_leader(cluster: &Cluster, member: &Member) -> bool {
 }
 
 /// Whether a member without a log looks for its first peers, or has failed before it has created one.
-fn is_founding(member: &Member) -> bool {
+pub(super) fn is_founding(member: &Member) -> bool {
     let discovers = member.setup.all_current().keys().any(|name| name.starts_with("discovery"));
     let has_failed =
         member.last_error().is_some() && member.setup.next("initial-cluster-state") != Some("existing");

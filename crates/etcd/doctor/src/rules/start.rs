@@ -7,7 +7,7 @@ use quorate_planner::facts::Health;
 use quorate_planner::{Advice, Due, Kind, Reason, data_evidence};
 
 use super::obstacles::{Obstacle, RULES, is_edited_since_error};
-use super::{is_acute, trial};
+use super::{founding, is_acute, trial};
 use crate::cause::{Cause, Stop};
 use crate::cluster::{Cluster, Member, Planned};
 use crate::repair::Repair;
@@ -168,7 +168,9 @@ fn stopped(cluster: &Cluster, member: &Member) -> Finding {
     let setup = &member.setup;
     let new = |cause| finding(Kind::Down, cause).on(member).shown_by(launcher_evidence(member));
     let is_looping = setup.property("SubState").starts_with("auto-restart") || setup.pid().is_some();
-    if !cluster.has_usable_data(member) {
+    let is_first_start =
+        founding::is_founding(member) && cluster.facts.hosts.values().all(|host| host.data.is_none());
+    if !cluster.has_usable_data(member) && !is_first_start {
         let finding = new(Cause::DataUnusable);
         let purpose =
             "it can be replaced once the other members have a quorum; until then, its log may say more";

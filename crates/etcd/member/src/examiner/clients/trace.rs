@@ -74,7 +74,7 @@ fn connect(address: &str) -> Result<(), String> {
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)))
         .ok_or("has no valid port")?;
-    let all = resolve(host.trim_matches(['[', ']'])).map_err(|_| "is not one host that it can resolve")?;
+    let all = resolve(host).map_err(|_| "is not one host that it can resolve")?;
 
     let mut why = "leads to its own host".to_owned();
     for ip in all.into_iter().filter(|ip| !ip.is_loopback() && !ip.is_unspecified()) {
