@@ -82,6 +82,7 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
         if crate::setup::is_loopback(&peer) && seen.members.len() > 1 {
             lines.push(format!("its peer URL is {peer}, which no other host can reach"));
         }
+        lines.extend(last_words(member));
         let proxies = &member.state.proxies;
         lines.extend((!proxies.is_empty()).then(|| {
             printable(&format!("its process has {}, which count for its peers, too", proxies.join(", ")))
@@ -152,6 +153,22 @@ pub(crate) fn errors(member: &Member, works: bool) -> Vec<String> {
     // Last, so that no later complaint pushes it out.
     let lines = all.iter().filter(tells).chain(member.last_error()).map(|line| line.text.as_str());
     last_distinct(lines).iter().map(|line| format!("its log: {line}")).collect()
+}
+
+/// The URLs on which a start has failed, or the last line of a process that runs without a complaint.
+fn last_words(member: &Member) -> Vec<String> {
+    let urls = member.setup.all_current().iter().filter(|(name, _)| name.starts_with("listen-"));
+    let lines = match member.last_error() {
+        Some(error) if error.text.contains("listen") => {
+            urls.map(|(name, value)| format!("{name}: {value}")).collect()
+        }
+        None if member.setup.pid().is_some() && errors(member, false).is_empty() => {
+            let last = member.log_since_ready().iter().rev().take(3).rev();
+            last.map(|line| format!("the end of its log: {}", line.text)).collect()
+        }
+        _ => Vec::new(),
+    };
+    lines.iter().map(|line| printable(line)).collect()
 }
 
 fn unrecognized(member: &Member) -> Option<String> {

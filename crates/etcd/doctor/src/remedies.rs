@@ -59,7 +59,7 @@ pub(crate) const OF_CLIENTS: &Remedies = &[
         "set postgresql.bin_dir to the programs of the release that has written the data",
     ),
     (
-        "system id is invalid|exists but is not empty",
+        "system id is invalid",
         "let postgresql.data_dir name an empty directory, or the data of PostgreSQL itself",
     ),
     (
@@ -67,6 +67,15 @@ pub(crate) const OF_CLIENTS: &Remedies = &[
         "correct that parameter with `patronictl edit-config` or in its file, or provide what it asks for",
     ),
     ("failed to resolve host", "correct that name in its settings, or let its host resolve it"),
+    (
+        "exists but is not empty",
+        "move the content of that directory aside, or give this PostgreSQL another one",
+    ),
+    ("pre-promote script failed", "make the script in postgresql.pre_promote succeed"),
+    (
+        "wal_level=minimal",
+        "set wal_level to replica on the primary, and copy its data with `patronictl reinit`",
+    ),
     ("invalid locale", "install that locale, or choose one that the host has"),
     (
         "too many clients|connection slots are reserved|exceeds max_wal_senders",
@@ -124,6 +133,7 @@ pub(crate) const OF_ETCD: &Remedies = &[
         "certificate is valid for|any ip sans|does not match any of dnsnames",
         "issue that member's certificate with this address, too. etcd also checks the address from which a peer connects",
     ),
+    ("both member and proxy", "move the directory `proxy` out of its data directory"),
     ("signed by unknown authority", "give all members the same CA, and certificates that it has signed"),
     ("incompatible key usage", "issue that certificate with both serverAuth and clientAuth"),
     (
@@ -135,7 +145,7 @@ pub(crate) const OF_ETCD: &Remedies = &[
         "correct that name, or let all hosts resolve it",
     ),
     (
-        "cluster status check|discovery failed|discovery cluster|discovery:|multiple discovery",
+        "cluster status check|discovery cluster|discovery:|multiple discovery",
         "remove the setting for discovery, and list the members in initial-cluster",
     ),
     (
@@ -150,7 +160,10 @@ pub(crate) const OF_ETCD: &Remedies = &[
 
 /// For errors of the operating system, in any program.
 const OF_ALL: &Remedies = &[
-    ("address already in use", "stop the program that has this port, or choose another one"),
+    (
+        "address already in use",
+        "let only one program, and only one of its URLs, listen at this address and port",
+    ),
     (
         "cannot assign requested address",
         "let it listen on an address that its host has. For a name such as localhost, check /etc/hosts",
@@ -179,4 +192,19 @@ pub(crate) fn find(table: &Remedies, words: &str) -> Option<&'static str> {
     }
     let mut rows = table.iter().chain(OF_ALL);
     rows.find(|(signs, _)| signs.split('|').any(|sign| words.contains(sign))).map(|(_, remedy)| *remedy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_that_come_with_any_failure_have_no_remedy() {
+        assert_eq!(find(OF_ETCD, "discovery failed: walpb: crc mismatch"), None);
+        assert_eq!(
+            find(OF_CLIENTS, "Could not activate Linux watchdog device: [Errno 13] Permission denied"),
+            None
+        );
+        assert!(find(OF_ETCD, "discovery failed: member count is unequal").unwrap().contains("member add"));
+    }
 }

@@ -100,8 +100,9 @@ fn add_remedy(cluster: &Cluster, finding: &mut Finding) {
         finding
             .evidence
             .extend(finding.reason.is_symptom().then(|| line.replacen("its log: ", remedies::QUOTED, 1)));
-        finding.advice.condition =
-            Some(format!("{remedy}. Restart it if it has stopped, or its settings change; to read its log"));
+        finding.advice.condition = Some(format!(
+            "the usual cure: {remedy}. Restart it if it has stopped, or its settings change; to read its log"
+        ));
     }
 }
 

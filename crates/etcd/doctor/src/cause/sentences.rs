@@ -132,7 +132,7 @@ impl fmt::Display for Cause {
                 if *has_alarm { ", so the alarm CORRUPT stops all writes" } else { "" }
             ),
             Self::DataDamaged => say!("etcd does not start: its data is damaged"),
-            Self::DataDeleted => say!("its data was deleted or moved while it runs, so it will end soon"),
+            Self::DataDeleted => say!("its data was deleted or moved while it runs, so it will exit soon"),
             Self::OtherCluster => say!("its data belongs to another cluster"),
             Self::Removed(Removal::AddedAgain) => say!(
                 "it was added again, but has started as a former member: with old data, or with initial-cluster-state new"

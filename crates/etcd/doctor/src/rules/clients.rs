@@ -59,7 +59,7 @@ fn own_words((client, trace): &(String, ClientTrace)) -> Option<Finding> {
         let remedy = remedies::find(OF_REQUESTS, &why).unwrap_or("correct that");
         (Cause::RequestFails { client, why }, remedy)
     } else if let Some(why) = trace.unreached.clone() {
-        let remedy = "replication and failover need that: let it be one address at which that host listens, and open its port";
+        let remedy = "let it be one address at which that host listens, and open its port";
         (Cause::ClientsApart { client, why }, remedy)
     } else {
         let known = |line: &String| Some((line.clone(), remedies::find(OF_CLIENTS, line)?));
@@ -67,6 +67,7 @@ fn own_words((client, trace): &(String, ClientTrace)) -> Option<Finding> {
         (Cause::ClientSays { client, words }, remedy)
     };
 
-    let purpose = format!("{remedy}. Restart it if it has stopped, or its settings change; to check");
+    let purpose =
+        format!("the usual cure: {remedy}. Restart it if it has stopped, or its settings change; to check");
     Some(crate::treatment::finding(Kind::Down, cause).provided(purpose).only(Step::Repeat))
 }

@@ -167,6 +167,13 @@ fn needs_new_member(cluster: &Cluster, known: &Planned) -> Option<Finding> {
         Reason::Damaged { why: Damage::Differs, .. } => (Cause::DataDiffers { has_alarm: true }, None),
         Reason::Damaged { .. } => (Cause::DataDamaged, None),
         Reason::ForeignData { .. } => foreign,
+        // A start that fails leaves a store without a log, which is no former member's.
+        Reason::Stopped { .. }
+            if has_former_data(cluster, host)
+                && cluster.host(member?).is_some_and(|it| it.data.is_none()) =>
+        {
+            (Cause::NotServing { why: "it was added, and its first start has failed".to_owned() }, None)
+        }
         Reason::Stopped { .. } if has_former_data(cluster, host) => {
             (Cause::Removed(Removal::AddedAgain), None)
         }

@@ -1,6 +1,5 @@
 //! What a trial start has found: the settings or the data that etcd refuses, and with what it does start.
 
-use quorate_host::excerpt::printable;
 use quorate_planner::setting::Setting;
 use quorate_planner::{Advice, Cure, Kind, Release};
 use quorate_settings::flags;
@@ -25,13 +24,11 @@ pub(super) fn obstacle(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let is_in_file = setup.configuration.is_some() && !has_flag;
     let is_rewritten = is_in_file && cluster.manages(&member.label);
     if let Some(name) = refusal.culprit.as_ref().filter(|_| !is_rewritten) {
-        let line = match setup.source(name).zip(setup.next(name)) {
-            Some((file, text)) => Look::Line { text: text.to_owned(), file: file.to_owned() },
-            None => Look::Log,
-        };
-        let value = printable(&format!("{name}={}", setup.next(name).unwrap_or_default()));
+        // A flag without a value reads as `true`.
+        let text = setup.next(name).filter(|value| *value != "true").unwrap_or(name).to_owned();
+        let line = setup.source(name).map_or(Look::Log, |file| Look::Line { text, file: file.to_owned() });
         let obstacle = Obstacle::new(Cause::RefusedSettings { names: vec![name.clone()], is_in_file });
-        let obstacle = obstacle.shown_by(evidence).shown_by(format!("{WORKS} without --{value}"));
+        let obstacle = obstacle.shown_by(evidence).shown_by(format!("{WORKS} without --{name}"));
         return Some(
             obstacle.or_look("correct its value, and start the member; to see where it is set", line),
         );

@@ -101,6 +101,12 @@ async fn of_patroni(
 ) -> (String, ClientTrace) {
     let mut trace = ask(context, &patroni.host, client).await;
     trace.notes.extend(patroni.traced.request.as_ref().map(credentials));
+    if patroni.settings.is_some_and(|settings| settings.synchronous) && !patroni.primary {
+        trace.notes.push(
+            "its cluster has synchronous_mode, so only a replica that was synchronous takes over by itself"
+                .to_owned(),
+        );
+    }
     if !patroni.variables.is_empty() {
         trace.notes.push(format!("its process has the variables {}", patroni.variables.join(", ")));
     }

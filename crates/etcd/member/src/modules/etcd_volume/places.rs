@@ -202,6 +202,11 @@ impl Places {
             return Err(io::Error::other("it has the data of a former member"));
         }
 
+        // etcd refuses a member beside the files of a former proxy, which has no data.
+        if self.data.join("proxy/cluster").exists() {
+            fs::rename(self.data.join("proxy"), self.data.join("proxy.former"))?;
+        }
+
         let is_pod = matches!(self.layout, Layout::Pod { .. });
         let new = if is_pod { self.beside(".joining") } else { self.data.join("member.joining") };
         remove(&new)?;
