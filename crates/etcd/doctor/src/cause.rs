@@ -328,7 +328,7 @@ impl Cause {
             | Self::BackupTrouble { .. }
             | Self::NoBackup => "no-backup",
             Self::Client(Fault::Unread(_) | Fault::Unlisted(_)) => "client-not-checked",
-            Self::Client(_) => "client",
+            Self::Client(_) | Self::ClientSays { .. } | Self::ClientsApart { .. } => "client",
             Self::NoStart(cause) | Self::NextStartFails(cause) => cause.code(),
             Self::Unmounted(_) => "unmounted",
             Self::Masked { .. } => "masked",
@@ -363,7 +363,6 @@ impl Cause {
             Self::UnreadCa(_) => "unread-ca",
             Self::Unfinished => "not-examined",
             Self::RequestFails { .. } => "request-fails",
-            Self::ClientSays { .. } | Self::ClientsApart { .. } => "client",
             Self::FirstStart => "first-start",
             Self::Killed => "killed",
             Self::DataUnusable => "data-unusable",

@@ -25,7 +25,7 @@ pub(crate) const OF_REQUESTS: &Remedies = &[
     ("cannot read", "let its user read that file"),
 ];
 
-/// For Patroni, its PostgreSQL, and vip-manager.
+/// For Patroni, its database, and vip-manager.
 pub(crate) const OF_CLIENTS: &Remedies = &[
     (
         "watchdog device is not usable|requires watchdog",

@@ -52,7 +52,9 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(gateway::findings(cluster));
     all.extend(later::findings(cluster));
     all.extend(clients::findings(cluster, &all));
-    all.iter_mut().for_each(|finding| add_remedy(cluster, finding));
+    for finding in &mut all {
+        add_remedy(cluster, finding);
+    }
     all.sort_by_key(|it| it.kind);
     let mut merged: Vec<Finding> = Vec::new();
     for finding in all {
