@@ -40,7 +40,8 @@ new_machine() { # new_machine ARCH
   echo machine >"$root/etc/hostname"; echo '127.0.0.1 localhost machine' >"$root/etc/hosts"; systemd-id128 new >"$root/etc/machine-id"
   systemctl -q --root="$root" enable systemd-networkd ssh
   install -D -m 600 "$work/key.pub" "$root/root/.ssh/authorized_keys"
-  [ ! -e "$root/etc/selinux/config" ] || chroot "$root" setfiles -m /etc/selinux/default/contexts/files/file_contexts / || return
+  [ ! -e "$root/etc/selinux/config" ] ||
+    unshare -mpf --mount-proc="$root/proc" chroot "$root" setfiles -m -e /proc /etc/selinux/default/contexts/files/file_contexts / || return
 
   rm -f "$root/.autorelabel" "$work/disk"
   mkfs.ext4 -q -d "$root" "$work/disk" 8G && power_on
