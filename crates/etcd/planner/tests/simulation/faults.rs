@@ -254,6 +254,7 @@ impl World {
             "self-restoring" => host.in_set.restores_itself = true,
             "empty-dir" => host.in_set.loses_data = true,
             "unschedulable" => host.in_set.waits = true,
+            "fell-back" => host.in_set.fell_back = true,
             "unready" => host.in_set.is_unready = true,
             "image" => host.image = true,
             "kubeadm" => (host.keeps_files, host.pod) = (true, Some(Definition::Present)),

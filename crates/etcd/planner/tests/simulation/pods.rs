@@ -14,6 +14,7 @@ pub(crate) struct Pod {
     /// No node takes it.
     pub(crate) waits: bool,
     pub(crate) is_unready: bool,
+    pub(crate) fell_back: bool,
 }
 
 impl Host {
@@ -79,7 +80,7 @@ impl World {
 
     /// What is known about a pod, of all that its volume has.
     pub(crate) fn as_pod(&self, at: usize, whole: MemberReport) -> MemberReport {
-        let (host, Pod { is_held, loses_data, restores_itself, waits, is_unready }) =
+        let (host, Pod { is_held, loses_data, restores_itself, waits, is_unready, fell_back }) =
             (&self.hosts[at], self.hosts[at].in_set.clone());
         let process = match host {
             _ if is_held => Process::Stopped,
@@ -95,6 +96,7 @@ impl World {
             loses_data,
             restores_itself,
             waits,
+            fell_back,
             unready: is_unready.then(|| "Readiness probe failed".to_owned()),
             is_unread: !is_read && !has_said,
             ..PodReport::default()
