@@ -54,7 +54,7 @@
     expand_argument_vars: false
   register: etcd_trusted
   changed_when: etcd_trusted.stdout | default('') != ''
-  when: etcd_by_dnf and etcd_runner.is_unit
+  when: etcd_runner.is_unit
 
 # Once the release is selected, a host that boots starts it.
 - when: etcd_tries_release | default(false) and not ansible_check_mode
