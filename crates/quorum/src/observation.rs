@@ -284,6 +284,9 @@ pub struct Observation {
     pub alarms: BTreeMap<MemberId, Vec<Alarm>>,
     /// Pairs of healthy voters that have no connection to each other. Empty unless the members were asked for them.
     pub cuts: Vec<(MemberId, MemberId)>,
+    /// Pairs of followers that were asked for their connections, and have not answered in time.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unknown_links: Vec<(MemberId, MemberId)>,
 }
 
 /// The answers of one endpoint, which the crate that asks members defines.
@@ -417,6 +420,11 @@ impl Observation {
         entries.join(",")
     }
 
+    /// The pairs whose connection a step must not rely on.
+    pub fn doubtful_links(&self) -> Vec<(MemberId, MemberId)> {
+        [&self.cuts[..], &self.unknown_links].concat()
+    }
+
     /// All members in one line, as refusals show them. `now` is used to print the time since a member's last answer.
     pub fn members_line(&self, now: Instant) -> String {
         if self.members.is_empty() {
@@ -427,10 +435,15 @@ impl Observation {
             .cuts
             .iter()
             .map(|(one, other)| format!("{} and {} CANNOT REACH EACH OTHER", label(*one), label(*other)));
+        let unknown = self
+            .unknown_links
+            .iter()
+            .map(|(one, other)| format!("it is UNKNOWN whether {} reaches {}", label(*one), label(*other)));
         self.members
             .iter()
             .map(|member| self.describe(member, now))
             .chain(cuts)
+            .chain(unknown)
             .collect::<Vec<_>>()
             .join(" · ")
     }

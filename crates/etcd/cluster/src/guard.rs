@@ -166,7 +166,7 @@ impl DecisionInput<'_> {
         let stays =
             |voter: &&SeenMember| self.is_healthy_voter(voter) && !leaving(voter) && !self.is_claimed(voter);
         let staying: Vec<_> = self.seen.voters().filter(stays).filter_map(|voter| voter.id).collect();
-        largest_connected(&staying, &self.seen.cuts)
+        largest_connected(&staying, &self.seen.doubtful_links())
     }
 
     fn unhealthy_voters(&self, member: Option<&SeenMember>) -> Vec<String> {

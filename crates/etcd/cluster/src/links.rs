@@ -2,14 +2,17 @@
 //!
 //! Followers talk only to the leader, so two of them that cannot reach each other both look healthy. That shows only
 //! when the leader stops. Each member reports its connections in the metric `etcd_network_active_peers`; it notices a
-//! lost one within 5 s. A member whose metrics cannot be read counts as connected.
+//! lost one within 5 s. If the metrics come too late, a connection is unknown, and the guard does not rely on it. If the
+//! client URL does not serve them at all, this check is not available.
 
 use std::time::Duration;
 
 use futures::future::join_all;
+use quorate_host::{Reading, Unread};
 
 use crate::client::Access;
 use crate::endpoint::Endpoint;
+use crate::error::EtcdError;
 use crate::id::MemberId;
 use crate::observation::{MemberCondition, Observation, SeenMember};
 use crate::observe::{ClusterSpec, Memory};
@@ -28,7 +31,7 @@ impl Connections {
         let urls = spec.members.iter().map(|member| &member.client).filter(|_| spec.members.len() >= 3);
         let answer = async |url: &Endpoint| match memory.and_then(|it| it.recall_peers(url)) {
             Some(earlier) => Some((url.clone(), earlier?)),
-            None => Some((url.clone(), query(url, access, memory, FIRST_TRY).await?)),
+            None => Some((url.clone(), query(url, access, memory, FIRST_TRY).await.into_seen()?)),
         };
         Self(join_all(urls.map(answer)).await.into_iter().flatten().collect())
     }
@@ -50,18 +53,23 @@ async fn query(
     access: &Access,
     memory: Option<&Memory>,
     limit: Duration,
-) -> Option<Vec<MemberId>> {
+) -> Reading<Vec<MemberId>> {
     if let Some(earlier) = memory.and_then(|it| it.recall_peers(url)).flatten() {
-        return Some(earlier);
+        return Reading::Seen(earlier);
     }
-    let answer = peer_http::get(url, access, "/metrics");
-    let answer = tokio::time::timeout(limit, answer).await;
-    let peers = answer.ok().and_then(|answer| connected(&String::from_utf8_lossy(&answer.ok()?.body)));
-    memory.inspect(|it| it.note_peers(url, peers.clone()));
+
+    let peers = match tokio::time::timeout(limit, peer_http::get(url, access, "/metrics")).await {
+        Err(_) | Ok(Err(EtcdError::Silent { .. })) => Reading::unfinished("its metrics did not come in time"),
+        Ok(Err(error)) => Reading::unavailable(error.to_string()),
+        Ok(Ok(answer)) => {
+            connected(&String::from_utf8_lossy(&answer.body)).map_or(Reading::Absent, Reading::Seen)
+        }
+    };
+    memory.inspect(|it| it.note_peers(url, peers.seen().cloned()));
     peers
 }
 
-/// Sets the `cuts` of an observation.
+/// Sets the `cuts` and the `unknown_links` of an observation.
 pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) {
     let healthy: Vec<&SeenMember> =
         seen.voters().filter(|it| it.condition == MemberCondition::Healthy).collect();
@@ -73,11 +81,32 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
     let query = async |member: &&SeenMember| {
         Some((
             member.id?,
-            query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status).await?,
+            query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status).await,
         ))
     };
-    let answers: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
+    let readings: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
+    seen.unknown_links = unknown_links(&readings, seen.leader);
+
+    let answers: Vec<_> =
+        readings.into_iter().filter_map(|(id, peers)| Some((id, peers.into_seen()?))).collect();
     seen.cuts = cuts(&ids, &answers, access.dialers.iter().any(|dialer| dialer.has_changing_addresses()));
+}
+
+/// The pairs of which neither has answered, and one was too slow. A healthy follower does reach its leader.
+fn unknown_links(
+    readings: &[(MemberId, Reading<Vec<MemberId>>)],
+    leader: Option<MemberId>,
+) -> Vec<(MemberId, MemberId)> {
+    let unread = || readings.iter().filter(|(id, peers)| peers.seen().is_none() && Some(*id) != leader);
+    let is_late = |peers: &Reading<_>| matches!(peers.unread(), Some(Unread::Unfinished(_)));
+
+    let mut pairs = Vec::new();
+    for (one, of_one) in unread() {
+        let others =
+            unread().filter(|(other, of_other)| one < other && (is_late(of_one) || is_late(of_other)));
+        pairs.extend(others.map(|(other, _)| (*one, *other)));
+    }
+    pairs
 }
 
 /// The pairs without a connection, each once.
@@ -140,6 +169,21 @@ mod tests {
         assert_eq!(found(&closed_port, false), [first, second]);
         assert_eq!(found(&closed_port, true), []);
         assert_eq!(found(&[(1, &[2, 3]), (2, &[1]), (3, &[1])], true), [second]);
+    }
+
+    #[tokio::test]
+    async fn link_between_two_slow_followers_is_unknown() {
+        let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", mute.local_addr().unwrap()).parse().unwrap();
+        let late = query(&url, &Access::direct(None), None, Duration::from_millis(50)).await;
+
+        let [leader, one, other] = [1, 2, 3].map(MemberId::new);
+        let unknown = |of_one, of_other| {
+            unknown_links(&[(leader, late.clone()), (one, of_one), (other, of_other)], Some(leader))
+        };
+        assert_eq!(unknown(late.clone(), late.clone()), [(one, other)]);
+        assert_eq!(unknown(late.clone(), Reading::Seen(vec![leader, one])), []);
+        assert_eq!(unknown(Reading::Absent, Reading::Absent), []);
     }
 
     #[test]

@@ -171,7 +171,9 @@ pub(super) fn patience(
         {
             cluster.election_timeout(ELECTION_TIMEOUT)
         }
-        RefusalReason::WouldLoseQuorum { .. } if !seen.cuts.is_empty() => super::RECONNECT_TIMEOUT,
+        RefusalReason::WouldLoseQuorum { .. } if !seen.doubtful_links().is_empty() => {
+            super::RECONNECT_TIMEOUT
+        }
         _ => Duration::ZERO,
     }
 }

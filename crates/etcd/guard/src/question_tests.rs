@@ -99,6 +99,7 @@ pub(crate) fn seen(words: &str) -> Observation {
         raft_term: 2,
         alarms: std::collections::BTreeMap::new(),
         cuts: Vec::new(),
+        unknown_links: Vec::new(),
     }
 }
 
@@ -136,6 +137,15 @@ fn answer(cluster: &Cluster, intent: Intent, hosts: &str, seen: &Observation) ->
         Ok(yes) => yes.why.first().cloned().unwrap_or_default(),
         Err(refusal) => refusal.code().to_owned(),
     }
+}
+
+#[test]
+fn leader_stays_while_the_link_between_its_followers_is_unknown() {
+    let seen =
+        Observation { unknown_links: vec![(MemberId::new(2), MemberId::new(3))], ..seen("av+ bv+ cv+") };
+    let restart = |host| answer(&cluster(&["a", "b", "c"]), Intent::Restart, host, &seen);
+    assert_eq!(restart("a"), "G0102");
+    assert!(restart("b").starts_with("2 of 3 voters stay"));
 }
 
 #[test]

@@ -160,7 +160,7 @@ impl GuardRequest<'_> {
         let broken = seen.voters().filter(|voter| {
             voter.host.as_deref() != Some(&self.host) && !voter.serves(self.cluster.policy.max_lag)
         });
-        let mut patience = if seen.cuts.is_empty() { Duration::ZERO } else { RECONNECT_TIMEOUT };
+        let mut patience = if seen.doubtful_links().is_empty() { Duration::ZERO } else { RECONNECT_TIMEOUT };
         for voter in broken {
             let dead = voter.condition == MemberCondition::Down;
             patience = patience.max(match voter.host.as_ref().and_then(|host| state.touched.get(host)) {

@@ -266,6 +266,7 @@ mod tests {
             raft_term: 2,
             alarms: BTreeMap::new(),
             cuts: Vec::new(),
+            unknown_links: Vec::new(),
         }
     }
 

@@ -170,6 +170,9 @@ impl DecisionInput<'_> {
         if let (ClusterChange::Purge { hosts }, true) = (self.step, broken.is_empty()) {
             lines.push(WayOut::RemoveByHand(hosts.clone()));
         }
+        if !self.seen.unknown_links.is_empty() {
+            lines.insert(0, hint("try again once the followers answer a request for /metrics in time, which shows their connections"));
+        }
         if !self.seen.cuts.is_empty() {
             lines
                 .insert(0, hint("first repair the network between the members that cannot reach each other"));

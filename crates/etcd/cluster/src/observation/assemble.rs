@@ -113,6 +113,7 @@ pub fn assemble(
         raft_term,
         alarms,
         cuts: Vec::new(),
+        unknown_links: Vec::new(),
     }
 }
 
