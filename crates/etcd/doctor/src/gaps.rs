@@ -14,7 +14,7 @@ use crate::treatment::{Finding, Step, Treat as _, finding};
 pub(crate) struct Gap {
     /// Empty for the whole cluster.
     hosts: Vec<String>,
-    what: &'static str,
+    what: String,
     why: String,
     pub(crate) timed_out: bool,
 }
@@ -29,13 +29,13 @@ impl Gap {
 
 pub(crate) fn all(cluster: &Cluster) -> Vec<Gap> {
     let mut gaps: Vec<Gap> = Vec::new();
-    let mut add = |host: Option<&str>, what, unread: &Unread| {
+    let mut add = |host: Option<&str>, what: &str, unread: &Unread| {
         let (host, why) = (host.map(one_line), one_line(&unread.to_string()));
         match gaps.iter_mut().find(|gap| gap.what == what && gap.why == why) {
             Some(same) => same.hosts.extend(host),
             None => gaps.push(Gap {
                 hosts: Vec::from_iter(host),
-                what,
+                what: what.to_owned(),
                 why,
                 timed_out: !matches!(unread, Unread::Unavailable(_)),
             }),
@@ -52,6 +52,12 @@ pub(crate) fn all(cluster: &Cluster) -> Vec<Gap> {
     for (host, why) in &cluster.facts.unexamined {
         if cluster.member(host).is_none() && cluster.unexamined.iter().all(|failed| failed.host != *host) {
             add(Some(host), "the member", &Unread::Unfinished(why.clone()));
+        }
+    }
+
+    for (client, trace) in &cluster.traces {
+        if let Some(why) = trace.unfinished() {
+            add(None, &one_line(client), why);
         }
     }
 

@@ -599,6 +599,10 @@ fn evidence_is_shown_although_no_rule_knows_it() {
 fn only_a_reading_that_has_timed_out_is_a_finding() {
     expect(&[], |it| it.differing = Reading::unavailable("it is large"));
     expect(&["not-examined "], |it| it.differing = Reading::unfinished("it is slow"));
+
+    let trace = quorate_host::clients::ClientTrace::new(Reading::unfinished("it is slow"));
+    assert!(!trace.is_clear());
+    expect(&["not-examined "], |it| it.traces.push(("Patroni on pg".to_owned(), trace.clone())));
 }
 
 #[test]

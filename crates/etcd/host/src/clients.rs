@@ -225,6 +225,16 @@ impl ClientTrace {
         }
     }
 
+    /// Why it was not examined to the end.
+    pub fn unfinished(&self) -> Option<&crate::Unread> {
+        self.log.unread().filter(|why| !matches!(why, crate::Unread::Unavailable(_)))
+    }
+
+    /// Whether it was seen to reach what it needs.
+    pub fn is_clear(&self) -> bool {
+        self.failure.is_none() && self.unreached.is_none() && self.unfinished().is_none()
+    }
+
     /// Takes a sentence for each endpoint.
     pub fn add_answers(&mut self, answers: &[Result<String, String>]) {
         let sentence = |(Ok(text) | Err(text)): &Result<String, String>| crate::excerpt::printable(text);

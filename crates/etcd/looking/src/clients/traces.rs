@@ -36,8 +36,7 @@ impl Inspected {
                 client.request = None;
             }
             let (name, trace) = of_patroni(context, patroni, client).await;
-            (has_fault(patroni) || trace.failure.is_some() || trace.unreached.is_some())
-                .then_some((name, trace))
+            (has_fault(patroni) || !trace.is_clear()).then_some((name, trace))
         };
         let mut traces: Vec<_> = join_all(all().map(of_one)).await.into_iter().flatten().collect();
 
