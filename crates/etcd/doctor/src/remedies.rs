@@ -5,9 +5,6 @@
 /// Parts of messages, with `|` between alternatives, each with its remedy. The first row that matches counts.
 pub(crate) type Remedies = [(&'static str, &'static str)];
 
-/// The beginning of the evidence for a remedy.
-pub(crate) const QUOTED: &str = "etcd logs: ";
-
 /// For the answer to a client's request.
 pub(crate) const OF_REQUESTS: &Remedies = &[
     ("timed out|no route to host", "open the way from its host to that port"),

@@ -101,7 +101,8 @@ fn add_remedy(cluster: &Cluster, finding: &mut Finding) {
     {
         finding
             .evidence
-            .extend(finding.reason.is_symptom().then(|| line.replacen("its log: ", remedies::QUOTED, 1)));
+            .extend(finding.reason.is_symptom().then(|| line.replacen("its log: ", "etcd logs: ", 1)));
+        finding.advice.has_remedy = true;
         finding.advice.condition = Some(format!(
             "the usual cure: {remedy}. Restart it if it has stopped, or its settings change; to read its log"
         ));

@@ -19,6 +19,8 @@ pub(crate) struct Treatment {
     pub(crate) condition: Option<String>,
     /// The parts of that command.
     pub(crate) steps: Vec<Step>,
+    /// The condition says what usually helps with the words that a program has logged.
+    pub(crate) has_remedy: bool,
 }
 
 /// A part of a command. `host` is the label of a member.

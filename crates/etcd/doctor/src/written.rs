@@ -46,8 +46,7 @@ impl Written {
         let command: Vec<String> =
             finding.advice.steps.iter().flat_map(|step| lines(cluster, step)).collect();
         let mut evidence = finding.evidence.clone();
-        let has_remedy = evidence.iter().any(|line| line.starts_with(crate::remedies::QUOTED))
-            || finding.reason == crate::cause::Cause::FirstStart;
+        let has_remedy = finding.advice.has_remedy || finding.reason == crate::cause::Cause::FirstStart;
         if finding.reason.is_symptom() && !has_remedy && !finding.advice.cures() {
             evidence.push("no cause was recognized".to_owned());
         }

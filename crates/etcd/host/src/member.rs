@@ -320,6 +320,13 @@ pub struct DataFacts {
 }
 
 impl DataFacts {
+    /// Whether it is of a first start that has found no majority. Restored data has such a log, too, but it has keys.
+    pub fn has_never_had_a_leader(&self) -> bool {
+        self.damage.is_none()
+            && self.log.is_some_and(|log| log.term <= 1)
+            && self.revision.is_some_and(|revision| revision <= 1)
+    }
+
     /// Adds the damage that only etcd's last words show.
     pub fn add_last_error(&mut self, error: Option<&str>) {
         let Some(error) = error.filter(|_| self.damage.is_none()) else { return };

@@ -3,7 +3,7 @@
 //! Each [`Reason`] has its cures in one table, best first. A request is advised only if the planner accepts it on the
 //! same facts, and has something to do for it.
 
-use crate::facts::{Health, Process};
+use crate::facts::{DataFacts, Health, Process};
 use crate::state::{Data, Host, State};
 use crate::{
     Advice, Cure, Due, Facts, Finding, Hazard, Inventory, MigrateRefusal, Reason, Request, Restore, Runtime,
@@ -134,6 +134,7 @@ fn usual_cure(
         Reason::NoKubelet(host) if state.entry(host).is_some() => {
             vec![request(Some("before kubeadm join"), remove(host))]
         }
+        Reason::MajorityLost { .. } if waits_for_first_election(state) => vec![sync, diagnosis(state)],
         Reason::MajorityLost { .. } => vec![sync, request(None, Request::SHOW_RECOVERY)],
         Reason::ListensLocally(host) => Vec::from_iter(open_to_peers(state, host)),
         Reason::OldAddresses(_) => other(None, Cure::NewAddresses),
@@ -213,6 +214,15 @@ fn usual_cure(
         | Reason::Migrate(_) => Vec::new(),
     };
     first_accepted(state, reason, candidates)
+}
+
+/// Whether all data is of a new cluster that another tool has begun. A recovery would have nothing to keep.
+fn waits_for_first_election(state: &State<'_>) -> bool {
+    let is_new = |host: &Host<'_>| {
+        host.facts.is_some_and(|facts| facts.data.as_ref().is_none_or(DataFacts::has_never_had_a_leader))
+    };
+    state.inventory.snapshot.is_none()
+        && state.hosts.iter().all(|host| host.wanted.keeps_files && is_new(host))
 }
 
 /// The cure if a majority may still have its data, and does not vote.

@@ -25,8 +25,11 @@ pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
             Step::Repeat => Some("once you have corrected that"),
             _ => fault.lacks_cause().then_some("it helps only if the client has missed a change"),
         };
-        let advice =
-            Treatment { condition: known.advice.remark().or(purpose.map(str::to_owned)), steps: vec![step] };
+        let advice = Treatment {
+            condition: known.advice.remark().or(purpose.map(str::to_owned)),
+            steps: vec![step],
+            has_remedy: false,
+        };
         let reason = Cause::Client(fault.clone());
         (known.kind != Kind::Advice || matches!(fault, Fault::Unread(_) | Fault::Unlisted(_))).then_some(
             Finding { kind: known.kind, reason, hosts: known.hosts, evidence: known.evidence, advice },

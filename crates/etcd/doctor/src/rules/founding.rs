@@ -3,6 +3,7 @@
 //! **Invariant:** the advice is only words, since an empty member of an old cluster looks the same as one of a new cluster.
 
 use quorate_planner::Reason;
+use quorate_planner::facts::DataFacts;
 
 use super::planned::as_it_is;
 use crate::cause::Cause;
@@ -22,7 +23,12 @@ pub(super) fn instead_of(cluster: &Cluster, known: &Planned) -> Option<Finding> 
         (!meant.is_empty()).then(|| meant.join(", "))
     };
     let is_empty = |member: &Member| cluster.host(member).is_some_and(|host| host.data.is_none());
-    let is_new = |member: &Member| has_never_had_a_leader(cluster, member);
+    let is_new = |member: &Member| {
+        cluster
+            .host(member)
+            .and_then(|host| host.data.as_ref())
+            .is_some_and(DataFacts::has_never_had_a_leader)
+    };
     let plain = as_it_is(cluster, known);
 
     match &*known.reason {
@@ -56,14 +62,6 @@ pub(super) fn instead_of(cluster: &Cluster, known: &Planned) -> Option<Finding> 
         }
         _ => None,
     }
-}
-
-/// Restored data has such a log, too, but it has keys.
-fn has_never_had_a_leader(cluster: &Cluster, member: &Member) -> bool {
-    let Some(data) = cluster.host(member).and_then(|host| host.data.as_ref()) else { return false };
-    data.damage.is_none()
-        && data.log.is_some_and(|log| log.term <= 1)
-        && data.revision.is_some_and(|revision| revision <= 1)
 }
 
 /// Whether a member without a log looks for its first peers, or has failed before it has created one.
