@@ -43,7 +43,8 @@ AREAS = {
     "certificates": rf"{{tls}}{BELOW}|/etc/etcd(/[^/]*\.(crt|key).*)?|.*/etcd_certificates\.prom",
     "data": r"/srv/volumes/.*|{parent}|{data}(/member.*|/wal.*|/\.aside.*|/?\.restored(/.*)?|\.[\w-]+-\d+T\d+Z?.*)?",
     "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"
-    r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd|/usr/(share|lib/systemd)/.*etcd.*",
+    r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd(\.dpkg-new)?|/usr/(share|lib/systemd)/.*etcd.*"
+    r"|/usr/sbin/policy-rc\.d",
     "mark": r"{data}/member/\.identity",
     "members": "its members",
     "logins": "its users|its roles",

@@ -65,13 +65,13 @@ NEWER = {"release": "3.5"}
 @operation(3, needs=is_packaged, has_steps=True, becomes=NEWER)
 def upgrade(site: Site, operator: Operator, cut_off: int = 0) -> None:
     """On so many hosts, a run was cut off while dpkg was at work: the packages are unpacked, and services may not start."""
-    for host in (hosts := site.hosts[1 : 1 + cut_off]):
+    for host in site.hosts[1 : 1 + cut_off]:
         site.lab.copy(host, "/tmp/new", *programs.newer_packages())
         site.lab.write(host, {"/usr/sbin/policy-rc.d": "#!/bin/sh\n# by etcd-upgrade.yml, for a moment\nexit 101\n"})
         site.run([host], "chmod 755 /usr/sbin/policy-rc.d; dpkg --unpack --force-confold /tmp/new/*.deb")
     twice(site, operator, with_packages(f"upgrade 3.5{consent(site)}"))
     runs(site, "3.5.")
-    holds(site, hosts, '[ -z "$(dpkg --audit)" ] && [ ! -e /usr/sbin/policy-rc.d ]')
+    holds(site, site.hosts, '[ -z "$(dpkg --audit)" ] && ! grep -qs etcd-upgrade /usr/sbin/policy-rc.d')
 
 
 variant("upgrade-after-half-an-installation", upgrade, {"cut_off": 1}, needs=THREE)
