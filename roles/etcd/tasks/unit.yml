@@ -23,13 +23,14 @@
   when: etcd_unit_file is changed or etcd_unit_addition is changed
 
 # From Ubuntu 24.04 on, apt lets needrestart restart each service whose libraries it has replaced, on all hosts at once.
-- name: Look for needrestart
+- name: Look for the settings of needrestart
   ansible.builtin.stat:
     path: /etc/needrestart/conf.d
     get_checksum: false
     get_mime: false
     get_attributes: false
   register: etcd_needrestart
+  when: etcd_seen.programs is not defined or '/usr/sbin/needrestart' in etcd_seen.programs
 
 - name: Keep needrestart from restarting etcd
   ansible.builtin.copy:
@@ -38,4 +39,4 @@
       $nrconf{override_rc}{qr(^etcd\.service$)} = 0;
     dest: /etc/needrestart/conf.d/quorate-etcd.conf
     mode: "0644"
-  when: etcd_needrestart.stat.exists
+  when: etcd_needrestart.stat.exists | default(false)
