@@ -71,6 +71,12 @@ impl OnDisk {
         Arc::new(OnDisk { version: Self::version_of(&path), path, sums: tokio::sync::OnceCell::new() })
     }
 
+    /// The same for a caller who does not read `checksum` and `md5sum` of the result: for a large file, they are empty.
+    pub fn without_sums(path: &Path) -> Arc<Self> {
+        let sums = Some(ContentChecksums { sha1: String::new(), md5: String::new() }).into();
+        Arc::new(OnDisk { version: Self::version_of(path), path: path.to_path_buf(), sums })
+    }
+
     /// The path on the controller.
     pub fn path(&self) -> &Path {
         &self.path

@@ -4,7 +4,7 @@
 //! file without a name.
 
 use super::snapshot::{passphrase, stamp};
-use quorate_connect::Link;
+use quorate_connect::{Blob, BlobSource, Link, OnDisk};
 use quorate_data::{alarms, bolt, revision};
 use quorate_looking::backups::{self, saved_at};
 use quorate_looking::context::cluster::Cluster;
@@ -77,7 +77,8 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         return Ok(result);
     }
     let to = dict! {"dest" => dest, "mode" => "0600"};
-    let blob = files::blob(call, from).await?;
+    let blob =
+        Blob { source: BlobSource::File(OnDisk::without_sums(from)), ..files::blob(call, from).await? };
     let link = call.run.pool.link(call.target, call.become_).await.ok();
     let copied = sending(call, link.as_deref(), size, files::put(call, to, blob, size)).await?;
     if copied.get("failed").is_some_and(Value::is_truthy) {

@@ -2,7 +2,18 @@
     name: etcd_bound
     tasks_from: stopped
 
-# All members at once: the first of three would wait for the second forever.
+# With the initial corruption check, members that start together wait 7 s for each other's hash, and then compare nothing. So they
+# start in turn, unless reading the store takes longer than that.
+- name: Start the members in turn
+  ansible.builtin.include_tasks: start_in_turn.yml
+  loop: "{{ etcd_here[:-1] }}"
+  loop_control:
+    loop_var: etcd_starting
+  when:
+    - etcd_runner.is_unit and not etcd_adopted and not ansible_check_mode
+    - etcd_corruption_checks | length > 0 and etcd_file.size < '512M' | human_to_bytes
+
+# Without waiting: the first of three would wait for the second forever.
 - name: Start etcd
   etcd_service:
     state: started
