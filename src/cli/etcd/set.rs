@@ -59,7 +59,7 @@ pub(crate) fn only(words: &[String]) -> Option<u8> {
     })
 }
 
-/// A name that Quorate does not know is a wrong argument, unless the installed etcd has accepted it.
+/// Scripts expect the status of a wrong argument if `set` does not succeed with a name that Quorate does not know.
 pub(super) fn exit_status(typed: &[String], result: Result<u8, CommandError>) -> u8 {
     let ended = result.unwrap_or_else(|error| error.report(false));
     let has_unknown =
