@@ -38,7 +38,7 @@ new_machine() { # new_machine ARCH
 
   printf '%s\n' '[Match]' 'Name=e*' '[Network]' "Address=$a/24" >"$root/etc/systemd/network/lab.network"
   echo machine >"$root/etc/hostname"; echo '127.0.0.1 localhost machine' >"$root/etc/hosts"; systemd-id128 new >"$root/etc/machine-id"
-  systemctl -q --root="$root" enable systemd-networkd ssh
+  SYSTEMCTL_SKIP_SYSV=1 systemctl -q --root="$root" enable systemd-networkd ssh
   install -D -m 600 "$work/key.pub" "$root/root/.ssh/authorized_keys"
   [ ! -e "$root/etc/selinux/config" ] ||
     unshare -mpf --mount-proc="$root/proc" chroot "$root" setfiles -m -e /proc /etc/selinux/default/contexts/files/file_contexts / || return
