@@ -677,7 +677,7 @@ impl<'a> KnownNames<'a> {
                 continue;
             }
             let near = self.words().filter(|word| one_typo(name, word) || lacks_prefix(name, word)).min();
-            if let Some(near) = near.filter(|_| !self.whole_project().words.contains(name)) {
+            if let Some(near) = near.filter(|_| !self.uses(name)) {
                 found.push(
                     Diag::warning("W0310", format!("nothing in this playbook reads `{name}`"))
                         .at(span)
