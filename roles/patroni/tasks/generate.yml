@@ -21,14 +21,16 @@
   changed_when: false
   failed_when: false
 
+# The message reads no password, not even through `lacking`, or all of it would be masked.
 - name: Check that the controller has the passwords that are in use
   ansible.builtin.assert:
-    that: lacking == []
+    that: item not in lacking
     fail_msg: >-
-      {{ pg_secrets }} lacks passwords that are in use: {{ lacking | join(', ') }}. Patroni's files were not changed. Copy them from the controller that set the cluster
+      {{ pg_secrets }} lacks passwords that are in use: {{ item }}. Patroni's files were not changed. Copy them from the controller that set the cluster
       up, or from /etc/patroni/config.yml on a host of {{ pg_cluster }}. etcd-secrets.yml lists all files that this project lacks. To change Patroni's
       password in etcd, write a new one into its file
     quiet: true
+  loop: ["{{ pg_cluster }}-superuser", "{{ pg_cluster }}-replication", "{{ pg_etcd_cluster }}-patroni"]
   vars:
     exists: "{{ pg_initialized.deleted | default(0) > 0 or pg_hosts | map('extract', hostvars) | map(attribute='pg_config_from.stdout', default='') | intersect(['pgsql.yml', 'others']) != [] }}"
     logs_in: "{{ pg_auth_on.was_enabled | default(exists) and pg_etcd_user_known.exists | default(exists) }}"
