@@ -15,12 +15,12 @@ OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|kube-scheduler|kube-control
 # What changes while nobody runs a command, or at each login.
 LIFE = [
     "its revision|key /(app/at|pg|service|registry)/.*|key compact_rev_key",
-    f"{APP}/(written|pulse|tick|rows)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
+    f"{APP}/(written|pulse|tick|rows|created)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
     "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
     "/var/lib/(sudo|systemd)/.*|.*/[.]kube(/cache.*)?|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
-    rf"process (sshd\S* of .*|.* of (writer-\d+|busy|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
+    rf"process (sshd\S* of .*|.* of (writer-\d+|busy|creator|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
 # The helper, the results that it keeps, and the notes on running processes.
 RECORDS = [
@@ -69,7 +69,8 @@ DECLARED = {
     "defrag alarm": "lock alarms",
     "set": f"{RESTARTING} settings members alarms",
     "renew cert": f"{RESTARTING} certificates logins clients",
-    "auth client clients": "lock logins certificates clients",
+    "auth": f"{RESTARTING} logins certificates clients",
+    "client clients": "lock logins certificates clients",
     "undo": "lock keys",
     "upgrade": f"{RESTARTING} settings programs",
     "timer member-timers": "lock timer logins",
