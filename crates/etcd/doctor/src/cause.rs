@@ -283,7 +283,7 @@ impl Cause {
                 Self::NotServing { .. }
                     | Self::Hangs
                     | Self::FirstStart
-                    | Self::Planned(Reason::Disconnected(_))
+                    | Self::Planned(Reason::Disconnected(_) | Reason::Cut(_))
             ),
         }
     }

@@ -308,6 +308,16 @@ impl Cluster {
         self.inventory.hosts.iter().any(|it| it.name == label && !it.keeps_files)
     }
 
+    /// The member's peer URLs in the member list, or in that of its log if no member answers.
+    pub(crate) fn listed_urls(&self, member: &Member) -> Option<&[String]> {
+        if let Some(entry) = self.entry(&member.label) {
+            return Some(&entry.peer_urls);
+        }
+        let data = self.host(member)?.data.as_ref().filter(|_| self.facts.cluster.members.is_empty())?;
+        let id = data.log?.member;
+        Some(&data.members.iter().find(|logged| logged.id == id)?.peer_urls)
+    }
+
     /// The member's entry in the member list.
     pub(crate) fn entry(&self, label: &str) -> Option<&quorate_planner::facts::Member> {
         self.facts.cluster.members.iter().find(|it| it.host.as_deref() == Some(label))

@@ -147,6 +147,8 @@ impl Diagnosis {
             format!("{} of {} voters healthy", self.healthy, self.voters)
         } else if self.findings.first().is_some_and(|it| it.kind == Kind::Unknown) {
             "its state is unknown".to_owned()
+        } else if self.findings.first().is_some_and(|it| it.kind == Kind::Slow) {
+            "no quorum answers".to_owned()
         } else {
             "NO QUORUM".to_owned()
         }

@@ -30,7 +30,7 @@ pub(crate) const OF_CLIENTS: &Remedies = &[
     ),
     (
         "password authentication failed|no password supplied",
-        "give all Patronis the password that this role has on the primary, in postgresql.authentication",
+        "give all Patronis the password that this role has on the primary, in postgresql.authentication, and no variable PGPASSWORD, which wins over it",
     ),
     (
         "no pg_hba.conf entry|pg_hba.conf rejects|peer authentication failed|ident authentication failed",

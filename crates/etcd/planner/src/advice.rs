@@ -227,10 +227,11 @@ fn waits_for_first_election(state: &State<'_>) -> bool {
 
 /// The cure if a majority may still have its data, and does not vote.
 fn for_silence(state: &State<'_>, reason: &Reason) -> Option<Advice> {
+    let has_new_address = |host| state.has_moved(host) && matches!(state.why_moved(host), Reason::Moved(_));
     let condition = match reason {
         Reason::NoAnswer(_) => "only if they are lost for good",
         Reason::NeverStarted(_) => "unless you start that member",
-        Reason::Disconnected(_) if state.voters_with_data().any(|host| state.has_moved(host)) => {
+        Reason::Disconnected(_) if state.voters_with_data().any(has_new_address) => {
             "if their addresses have changed"
         }
         Reason::Disconnected(_) => return Some(diagnosis(state)),

@@ -144,16 +144,28 @@ fn cut(cluster: &Cluster, dead: &[Way<'_>]) -> Option<Finding> {
     Some(
         filtered(cluster, dead, &finding, Trouble::Cut)
             .or_else(|| opened(cluster, dead, finding.clone(), Trouble::Cut))
-            .unwrap_or_else(|| {
-                let way = dead.iter().find(|it| it.touches(member)).unwrap_or(&dead[0]);
-                let wrong = way.probe.address.filter(|it| way.to.state.are_measured() && !way.to.state.addresses.contains(it));
-                let why = wrong.map_or(
-                    "no cause was recognized: look at the packet filters of these hosts, and at the network between them".to_owned(),
-                    |ip| format!("{} does not have the address {ip}", way.to.label),
-                );
-                trace(finding.on(member).shown_by([why]), way)
-            }),
+            .unwrap_or_else(|| without_filter(finding, dead, member)),
     )
+}
+
+/// What else is known about ways that no packet filter of their hosts explains.
+fn without_filter(finding: Finding, dead: &[Way<'_>], member: &Member) -> Finding {
+    let way = dead.iter().find(|it| it.touches(member)).unwrap_or(&dead[0]);
+    let wrong =
+        way.probe.address.filter(|it| way.to.state.are_measured() && !way.to.state.addresses.contains(it));
+    let open =
+        way.from.state.ports.iter().find(|other| other.address == way.probe.address && !other.ms.is_empty());
+
+    let why = match (wrong, open) {
+        (Some(ip), _) => format!("{} does not have the address {ip}", way.to.label),
+        (None, Some(open)) if way.probe.refused == 0 => format!(
+            "{} reaches {}, so only the peer port is blocked: open it in the firewalls or security groups between the hosts",
+            way.from.label, open.url
+        ),
+        _ => "no cause was recognized: look at the packet filters of these hosts, and at the network between them".to_owned(),
+    };
+    let finding = if dead.iter().all(|it| it.touches(member)) { finding.on(member) } else { finding };
+    trace(finding.shown_by([why]), way)
 }
 
 /// Hosts have other addresses than the member list. All else that is wrong may follow from that.

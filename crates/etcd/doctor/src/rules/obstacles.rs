@@ -444,6 +444,11 @@ fn unheard(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let is_immediate =
         !member.state.listeners.iter().any(|it| it.port == url.address().port && !it.address.is_loopback());
     let obstacle = Obstacle::new(Cause::NotListening(url.clone()));
+    if name == "listen-peer-urls" && url.address() == setup.client().address() {
+        let purpose = "that is its port for clients. Give it its peer port with `etcdctl member update`, and in initial-advertise-peer-urls; to see how it is started";
+        return Some(Obstacle { is_immediate: true, ..obstacle.or_look(purpose, Look::Command) });
+    }
+
     let local = url.address().host.parse::<IpAddr>().is_ok_and(|ip| member.state.addresses.contains(&ip));
     let wanted = if local { url.clone() } else { Endpoint::new(url.scheme(), "0.0.0.0", url.address().port) };
     let kept = setup.next(name).filter(|_| local).map(|it| format!(",{it}")).unwrap_or_default();
@@ -454,7 +459,7 @@ fn unheard(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
 /// The others speak to it in the scheme of the member list, which a change of its settings does not reach.
 fn other_scheme(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let (setup, name) = (&member.setup, "listen-peer-urls");
-    let listed: Endpoint = cluster.entry(&member.label)?.peer_urls.first()?.parse().ok()?;
+    let listed: Endpoint = cluster.listed_urls(member)?.first()?.parse().ok()?;
     let mut own = urls(setup.next(name));
     own.retain(|url| url.address().port == listed.address().port);
     let is_alone = cluster.inventory.hosts.len() == 1 || cluster.manages(&member.label);

@@ -122,6 +122,15 @@ pub(super) fn store(cluster: &Cluster, known: &Planned) -> Option<Finding> {
             }
             _ => None,
         });
+    let retention =
+        member.and_then(|it| it.setup.current("auto-compaction-retention")).filter(|it| *it != "0");
+    if filling == Filling::History && retention.is_some() {
+        finding.evidence.push(
+            "with such writes it fills again, unless `quorate set` lowers that retention or raises the quota"
+                .to_owned(),
+        );
+    }
+
     let planned = cluster.cure_of_status(|other| other == known);
     let compacts = matches!(filling, Filling::History | Filling::Unknown);
     let condition = match (planned.map(|advice| &advice.cure), filling) {

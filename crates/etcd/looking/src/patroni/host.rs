@@ -126,6 +126,20 @@ fn traced(patroni: &Patroni, config: &Sources, section: &str, service: &Service)
     }
 }
 
+/// Without an address of its own for the REST API, Patroni gives the others the one that it listens on.
+fn advertised(config: &Sources) -> Vec<(&'static str, String)> {
+    let address = |name, port: u16| {
+        config.text(name).map(|text| if text.contains(':') { text } else { format!("{text}:{port}") })
+    };
+    let of_api = address("restapi.connect_address", 80).or_else(|| address("restapi.listen", 80));
+
+    let both = [
+        ("restapi.connect_address", of_api),
+        ("postgresql.connect_address", address("postgresql.connect_address", 5432)),
+    ];
+    both.into_iter().filter_map(|(name, address)| Some((name, address?))).collect()
+}
+
 /// The endpoints in a text with commas.
 pub fn pairs(list: &str) -> Vec<String> {
     list.split(',').filter(|it| !it.trim().is_empty()).map(pair).collect()
@@ -306,14 +320,7 @@ impl Instance {
                 .split('\0')
                 .filter_map(|it| Some(it.split_once('=')?.0.to_owned()))
                 .collect(),
-            advertised: [("restapi.connect_address", 80), ("postgresql.connect_address", 5432)]
-                .into_iter()
-                .filter_map(|(name, port)| {
-                    config
-                        .text(name)
-                        .map(|it| (name, if it.contains(':') { it } else { format!("{it}:{port}") }))
-                })
-                .collect(),
+            advertised: advertised(config),
             vip_request: None,
             facts: patroni,
             history: record.map(|it| it.0.to_owned()),

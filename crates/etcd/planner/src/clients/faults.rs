@@ -43,7 +43,8 @@ pub enum Severity {
 fn after_fatal(error: &str) -> &'static str {
     if error.contains("system ID mismatch") {
         "Its data directory is of another PostgreSQL cluster than the one that etcd knows under its scope. If the leader has \
-         the right data, stop this Patroni, move its directory aside, and start it: it then copies the leader's data"
+         the right data, stop this Patroni, move its directory aside, and start it: it then copies the leader's data. If this \
+         directory has the right data, stop all Patronis of that scope, run `patronictl remove`, and start this one first"
     } else if error.contains("suitable configuration of distributed") {
         "Its Python lacks the package python-etcd: install that, and start it"
     } else {

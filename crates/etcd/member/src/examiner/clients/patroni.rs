@@ -84,7 +84,12 @@ fn invocation(words: &[String], directory: &str) -> Option<(PathBuf, String)> {
 
 fn variables(process: Process) -> Secret {
     let all = Zeroizing::new(process.words("environ"));
-    all.iter().filter(|it| it.starts_with("PATRONI_")).flat_map(|it| [it, "\0"]).collect::<String>().into()
+    let own = all.iter().filter(|it| it.starts_with("PATRONI_")).map(String::as_str);
+
+    // Its PostgreSQL inherits these. Their names are enough.
+    let of_libpq =
+        all.iter().filter(|it| it.starts_with("PG")).filter_map(|it| it.split_inclusive('=').next());
+    own.chain(of_libpq).flat_map(|it| [it, "\0"]).collect::<String>().into()
 }
 
 /// `programs` is the directory of the running one.
