@@ -197,9 +197,7 @@ def clone_without_passwords(site: Site, operator: Operator) -> None:
             f"echo word >../word; tar -cz -C files pki secrets | {vault('encrypt')} files/keys.vault && rm -r files/secrets"
         )
     )
-    operator.refuses(
-        "etcd-clients.yml", "lacks passwords that are in use: pg-test-superuser, pg-test-replication, etcd-patroni"
-    )
+    operator.refuses("etcd-clients.yml", "lacks passwords that are in use: pg-test-superuser")
     operator.refuses("pgsql.yml --check", "lacks passwords")
     operator.refuses("etcd-auth.yml", "root has a password")
     expect(
