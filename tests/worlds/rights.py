@@ -46,7 +46,7 @@ AREAS = {
     r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd(\.dpkg-new)?|/usr/(share|lib/systemd)/.*etcd.*"
     r"|/usr/sbin/policy-rc\.d",
     "mark": r"{data}/member/\.identity",
-    "members": "its members",
+    "members": "its members|/etc/prometheus/targets(/etcd.*)?",
     "logins": "its users|its roles",
     "alarms": "its alarms",
     "history": "its oldest revision",
