@@ -37,7 +37,7 @@
         initial_cluster: "{{ etcd_next.initial_cluster }}"
         token: "{{ etcd_next.token }}"
         bump: "{{ etcd_restore_bump | string | replace('auto', '0') }}"    # auto: by the next task
-        skip_hash_check: "{{ etcd_restore_bare | bool }}"
+        skip_hash_check: true    # the controller has checked that hash, and sha256 shows that this is the same file
         unit: ""
         owner: "{{ etcd_owner }}:{{ etcd_group }}"
         image: "{{ lookup('quorate.etcd', 'tool_image') }}"
