@@ -6,4 +6,4 @@
 
 - name: Apply the backup timer of the member
   etcd_backup_timer:
-  throttle: "{{ 1 if etcd_backup_on_members is truthy else 0 }}"    # a first run saves a snapshot, which slows its member down
+  throttle: 1    # a first run saves a snapshot, which slows its member down

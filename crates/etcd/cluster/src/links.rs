@@ -14,6 +14,7 @@ use crate::client::Access;
 use crate::endpoint::Endpoint;
 use crate::error::EtcdError;
 use crate::id::MemberId;
+use crate::metrics::quota_in;
 use crate::observation::{MemberCondition, Observation, SeenMember};
 use crate::observe::{ClusterSpec, Memory};
 use crate::peer_http;
@@ -22,18 +23,29 @@ const METRIC: &str = "etcd_network_active_peers{";
 /// For a member that may be down. A healthy one that is slow or far away is asked again, with more patience.
 const FIRST_TRY: Duration = Duration::from_millis(700);
 
-/// For each client URL, the members to which its member is connected.
-pub struct Connections(Vec<(Endpoint, Vec<MemberId>)>);
+/// What the metrics at each client URL show.
+pub struct Connections(Vec<(Endpoint, Answer)>);
+
+struct Answer {
+    /// The members to which this one is connected.
+    peers: Vec<MemberId>,
+    quota: Option<u64>,
+}
 
 impl Connections {
     /// Asks the members that are not in the `memory`. That can be done beside their observation.
     pub async fn read(spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) -> Self {
         let urls = spec.members.iter().map(|member| &member.client).filter(|_| spec.members.len() >= 3);
         let answer = async |url: &Endpoint| match memory.and_then(|it| it.recall_peers(url)) {
-            Some(earlier) => Some((url.clone(), earlier?)),
+            Some(earlier) => Some((url.clone(), Answer { peers: earlier?, quota: None })),
             None => Some((url.clone(), query(url, access, memory, FIRST_TRY).await.into_seen()?)),
         };
         Self(join_all(urls.map(answer)).await.into_iter().flatten().collect())
+    }
+
+    /// The quotas that came with the answers, so that nobody has to ask again.
+    pub fn quotas(&self) -> Vec<(Endpoint, u64)> {
+        self.0.iter().filter_map(|(url, answer)| Some((url.clone(), answer.quota?))).collect()
     }
 
     /// Whether these answers show that all healthy voters are connected.
@@ -42,31 +54,28 @@ impl Connections {
         healthy().all(|voter| {
             let answer = self.0.iter().find(|(url, _)| spec.client_url(voter).as_ref() == Some(url));
             let mut others = healthy().filter(|other| other.id != voter.id).filter_map(|other| other.id);
-            answer.is_some_and(|(_, peers)| others.all(|id| peers.contains(&id)))
+            answer.is_some_and(|(_, answer)| others.all(|id| answer.peers.contains(&id)))
         })
     }
 }
 
 /// A member that has answered is not asked again.
-async fn query(
-    url: &Endpoint,
-    access: &Access,
-    memory: Option<&Memory>,
-    limit: Duration,
-) -> Reading<Vec<MemberId>> {
+async fn query(url: &Endpoint, access: &Access, memory: Option<&Memory>, limit: Duration) -> Reading<Answer> {
     if let Some(earlier) = memory.and_then(|it| it.recall_peers(url)).flatten() {
-        return Reading::Seen(earlier);
+        return Reading::Seen(Answer { peers: earlier, quota: None });
     }
 
-    let peers = match tokio::time::timeout(limit, peer_http::get(url, access, "/metrics")).await {
+    let answer = match tokio::time::timeout(limit, peer_http::get(url, access, "/metrics")).await {
         Err(_) | Ok(Err(EtcdError::Silent { .. })) => Reading::unfinished("its metrics did not come in time"),
         Ok(Err(error)) => Reading::unavailable(error.to_string()),
         Ok(Ok(answer)) => {
-            connected(&String::from_utf8_lossy(&answer.body)).map_or(Reading::Absent, Reading::Seen)
+            let text = String::from_utf8_lossy(&answer.body);
+            connected(&text)
+                .map_or(Reading::Absent, |peers| Reading::Seen(Answer { peers, quota: quota_in(&text) }))
         }
     };
-    memory.inspect(|it| it.note_peers(url, peers.seen().cloned()));
-    peers
+    memory.inspect(|it| it.note_peers(url, answer.seen().map(|answer| answer.peers.clone())));
+    answer
 }
 
 /// Sets the `cuts` and the `unknown_links` of an observation.
@@ -81,7 +90,9 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
     let query = async |member: &&SeenMember| {
         Some((
             member.id?,
-            query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status).await,
+            query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status)
+                .await
+                .map(|answer| answer.peers),
         ))
     };
     let readings: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
@@ -175,7 +186,9 @@ mod tests {
     async fn link_between_two_slow_followers_is_unknown() {
         let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", mute.local_addr().unwrap()).parse().unwrap();
-        let late = query(&url, &Access::direct(None), None, Duration::from_millis(50)).await;
+        let late = query(&url, &Access::direct(None), None, Duration::from_millis(50))
+            .await
+            .map(|answer| answer.peers);
 
         let [leader, one, other] = [1, 2, 3].map(MemberId::new);
         let unknown = |of_one, of_other| {

@@ -25,7 +25,11 @@ pub(crate) async fn status(
 /// a request of the v2 API to its log, which 3.6 cannot replay.
 pub async fn quota(endpoint: &Endpoint, access: &Access) -> Option<u64> {
     let metrics = peer_http::get(endpoint, access, "/metrics").await.ok()?.body;
-    parse(str::from_utf8(&metrics).ok()?, "", ClusterId::new(0), false)?.db_quota
+    quota_in(str::from_utf8(&metrics).ok()?)
+}
+
+pub(crate) fn quota_in(metrics: &str) -> Option<u64> {
+    parse(metrics, "", ClusterId::new(0), false)?.db_quota
 }
 
 /// The snapshots that a member sends to clients and to other members.

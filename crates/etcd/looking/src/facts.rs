@@ -164,16 +164,24 @@ fn add_own_knowledge(
 
 /// Asks the members whose quota neither their status nor their hosts show: before 3.6, only their metrics have it.
 async fn add_quotas(facts: &mut Facts, reach: &ClusterConnections) {
-    for member in &reach.spec.members {
-        let entry = facts.cluster.members.iter().find(|entry| entry.host.as_ref() == Some(&member.host));
-        let store =
-            entry.and_then(|entry| facts.cluster.stores.get(&entry.id)).filter(|store| store.quota.is_none());
-        if let Some(host) =
-            facts.hosts.get_mut(&member.host).filter(|host| store.is_some() && host.running_quota.is_none())
-        {
-            host.running_quota = quorate_etcd::metrics::quota(&member.client, &reach.access).await;
+    let Facts { cluster, hosts, .. } = facts;
+    let quota_of = async |host: &String| {
+        let entry = cluster.members.iter().find(|entry| entry.host.as_ref() == Some(host))?;
+        cluster.stores.get(&entry.id).filter(|store| store.quota.is_none())?;
+
+        let url = &reach.spec.members.iter().find(|member| member.host == *host)?.client;
+        match reach.quotas.iter().find(|(asked, _)| asked == url) {
+            Some((_, quota)) => Some(*quota),
+            None => quorate_etcd::metrics::quota(url, &reach.access).await,
         }
+    };
+
+    let mut questions = Vec::new();
+    for (host, report) in hosts.iter_mut().filter(|(_, report)| report.running_quota.is_none()) {
+        let quota = quota_of(host);
+        questions.push(async move { report.running_quota = quota.await });
     }
+    join_all(questions).await;
 }
 
 fn assemble(

@@ -48,6 +48,8 @@ pub struct ClusterConnections {
     pub trouble: Option<String>,
     /// Why a certificate from a host is used instead of the operator's.
     pub(crate) borrows: Option<String>,
+    /// The quotas that came with the last look at the members' connections, by client URL.
+    pub(crate) quotas: Vec<(quorate_etcd::Endpoint, u64)>,
     /// An observation has replaced the credentials or the scheme that the inventory gives.
     has_adapted: bool,
     fallback: Fallback,
@@ -77,6 +79,7 @@ impl ClusterConnections {
             access,
             trouble: None,
             borrows: None,
+            quotas: Vec::new(),
             has_adapted: false,
             fallback: Fallback::Nothing,
             tried: None,
@@ -111,6 +114,7 @@ impl ClusterConnections {
         let context = self.context.clone();
         let early = Box::pin(Connections::read(&spec, &access, memory(context.as_ref())));
         let (mut seen, early) = tokio::join!(self.observe(), early);
+        self.quotas = early.quotas();
         if !early.are_complete(&seen, &self.spec) {
             self.add_cuts(&mut seen).await;
         }
