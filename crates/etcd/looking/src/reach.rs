@@ -49,7 +49,7 @@ pub struct ClusterConnections {
     /// Why a certificate from a host is used instead of the operator's.
     pub(crate) borrows: Option<String>,
     /// The quotas that came with the last look at the members' connections, by client URL.
-    pub(crate) quotas: Vec<(quorate_etcd::Endpoint, u64)>,
+    pub(crate) quotas: Vec<(Endpoint, u64)>,
     /// An observation has replaced the credentials or the scheme that the inventory gives.
     has_adapted: bool,
     fallback: Fallback,
