@@ -57,6 +57,7 @@ pub fn cluster_facts(seen: &Observation, max_lag: u64, differing: Option<Vec<Mem
         corrupt: seen.member_with_alarm(Alarm::Corrupt).is_some(),
         differing: differing.map(|differing| if differing.is_empty() { accused } else { differing }),
         cuts: seen.cuts.clone(),
+        unknown_links: seen.unknown_links.clone(),
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Followers talk only to the leader, so two of them that cannot reach each other both look healthy. That shows only
 //! when the leader stops. Each member reports its connections in the metric `etcd_network_active_peers`; it notices a
-//! lost one within 5 s. If the metrics come too late, a connection is unknown, and the guard does not rely on it. If the
+//! lost one within 5 s. If the metrics come too late, a connection is unknown, and no step relies on it. If the
 //! client URL does not serve them at all, this check is not available.
 
 use std::time::Duration;
@@ -11,6 +11,7 @@ use futures::future::join_all;
 use quorate_host::{Reading, Unread};
 
 use crate::client::Access;
+use crate::dial::Protocol;
 use crate::endpoint::Endpoint;
 use crate::error::EtcdError;
 use crate::id::MemberId;
@@ -65,17 +66,31 @@ async fn query(url: &Endpoint, access: &Access, memory: Option<&Memory>, limit: 
         return Reading::Seen(Answer { peers: earlier, quota: None });
     }
 
-    let answer = match tokio::time::timeout(limit, peer_http::get(url, access, "/metrics")).await {
-        Err(_) | Ok(Err(EtcdError::Silent { .. })) => Reading::unfinished("its metrics did not come in time"),
-        Ok(Err(error)) => Reading::unavailable(error.to_string()),
-        Ok(Ok(answer)) => {
+    let answer = tokio::time::timeout(limit, ask(url, access))
+        .await
+        .unwrap_or_else(|_| Reading::unfinished("its metrics did not come in time"));
+    memory.inspect(|it| it.note_peers(url, answer.seen().map(|answer| answer.peers.clone())));
+    answer
+}
+
+/// Only a member that was reached can show that it serves no metrics.
+async fn ask(url: &Endpoint, access: &Access) -> Reading<Answer> {
+    let stream = match access.open(url, Protocol::Http).await {
+        Ok((stream, _dialer)) => stream,
+        // A port for gRPC alone may reject HTTP/1.1 in the handshake.
+        Err(error @ EtcdError::Tls { .. }) => return Reading::unavailable(error.to_string()),
+        Err(error) => return Reading::unfinished(error.to_string()),
+    };
+
+    match peer_http::first_request(stream, url, access, "/metrics").await {
+        Err(error @ EtcdError::Silent { .. }) => Reading::unfinished(error.to_string()),
+        Err(error) => Reading::unavailable(error.to_string()),
+        Ok((answer, _connection)) => {
             let text = String::from_utf8_lossy(&answer.body);
             connected(&text)
                 .map_or(Reading::Absent, |peers| Reading::Seen(Answer { peers, quota: quota_in(&text) }))
         }
-    };
-    memory.inspect(|it| it.note_peers(url, answer.seen().map(|answer| answer.peers.clone())));
-    answer
+    }
 }
 
 /// Sets the `cuts` and the `unknown_links` of an observation.
@@ -109,7 +124,7 @@ fn unknown_links(
     leader: Option<MemberId>,
 ) -> Vec<(MemberId, MemberId)> {
     let unread = || readings.iter().filter(|(id, peers)| peers.seen().is_none() && Some(*id) != leader);
-    let is_late = |peers: &Reading<_>| matches!(peers.unread(), Some(Unread::Unfinished(_)));
+    let is_late = |peers: &Reading<_>| peers.unread().is_some_and(Unread::may_succeed_later);
 
     let mut pairs = Vec::new();
     for (one, of_one) in unread() {
@@ -197,6 +212,18 @@ mod tests {
         assert_eq!(unknown(late.clone(), late.clone()), [(one, other)]);
         assert_eq!(unknown(late.clone(), Reading::Seen(vec![leader, one])), []);
         assert_eq!(unknown(Reading::Absent, Reading::Absent), []);
+    }
+
+    #[tokio::test]
+    async fn only_a_member_that_was_reached_lacks_metrics() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+        let hangs_up = std::thread::spawn(move || drop(listener.accept()));
+        let access = Access::direct(None);
+        assert!(matches!(ask(&url, &access).await.unread(), Some(Unread::Unavailable(_))));
+
+        hangs_up.join().unwrap();
+        assert!(matches!(ask(&url, &access).await.unread(), Some(Unread::Unfinished(_))));
     }
 
     #[test]

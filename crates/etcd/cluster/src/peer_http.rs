@@ -11,7 +11,7 @@ use flate2::read::GzDecoder;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Access;
-use crate::dial::Protocol;
+use crate::dial::{BoxStream, Protocol};
 use crate::endpoint::Endpoint;
 use crate::error::EtcdError;
 pub use crate::http::HttpAnswer;
@@ -81,6 +81,16 @@ pub(crate) async fn open_with(
     path: &str,
 ) -> Result<(HttpAnswer, Connection), EtcdError> {
     let (stream, _dialer) = access.open(endpoint, Protocol::Http).await?;
+    first_request(stream, endpoint, access, path).await
+}
+
+/// Sends a `GET` request on a connection that was just opened.
+pub(crate) async fn first_request(
+    stream: BoxStream,
+    endpoint: &Endpoint,
+    access: &Access,
+    path: &str,
+) -> Result<(HttpAnswer, Connection), EtcdError> {
     let exchange = async {
         let mut connection = Connection::on(stream).await?;
         Ok::<_, HttpError>((ask(&mut connection, endpoint, path).await?, connection))

@@ -450,6 +450,7 @@ fn code_of(reason: &Reason) -> &'static str {
         Reason::Pods(quorate_planner::PodTrouble::NotReady { .. }) => "pod-not-ready",
         Reason::Pods(_) => "statefulset",
         Reason::Cut(_) => "cut",
+        Reason::LinksUnknown(_) => "not-examined",
         Reason::ListensLocally(_) => "not-listening",
         Reason::NoSpace { .. } | Reason::Due(Due::NearQuota { .. }) => "quota-reached",
         Reason::Due(Due::LittleRoom { .. }) => "disk-almost-full",

@@ -37,7 +37,7 @@ pub(crate) fn all(cluster: &Cluster) -> Vec<Gap> {
                 hosts: Vec::from_iter(host),
                 what: what.to_owned(),
                 why,
-                timed_out: !matches!(unread, Unread::Unavailable(_)),
+                timed_out: unread.may_succeed_later(),
             }),
         }
     };

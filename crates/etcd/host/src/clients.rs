@@ -227,7 +227,7 @@ impl ClientTrace {
 
     /// Why it was not examined to the end.
     pub fn unfinished(&self) -> Option<&crate::Unread> {
-        self.log.unread().filter(|why| !matches!(why, crate::Unread::Unavailable(_)))
+        self.log.unread().filter(|why| why.may_succeed_later())
     }
 
     /// Whether it was seen to reach what it needs.

@@ -32,6 +32,13 @@ pub enum Unread {
     Unanswered(String),
 }
 
+impl Unread {
+    /// Whether another try may succeed. Until then, nothing that depends on the reading counts as healthy.
+    pub fn may_succeed_later(&self) -> bool {
+        !matches!(self, Self::Unavailable(_))
+    }
+}
+
 impl fmt::Display for Unread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self::Unfinished(why) | Self::Unavailable(why) | Self::Unanswered(why)) = self;

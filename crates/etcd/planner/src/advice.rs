@@ -196,6 +196,7 @@ fn usual_cure(
         | Reason::JoinsFull(_)
         | Reason::NoLogin
         | Reason::Cut(_)
+        | Reason::LinksUnknown(_)
         | Reason::OutsideRun(_)
         | Reason::Intact { .. }
         | Reason::KeepsFiles(_)

@@ -61,6 +61,9 @@ pub struct ClusterFacts {
     pub differing: Option<Vec<MemberId>>,
     /// Pairs of running members that have no connection to each other.
     pub cuts: Vec<(MemberId, MemberId)>,
+    /// Pairs of running members of which neither has reported its connections in time.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unknown_links: Vec<(MemberId, MemberId)>,
     /// The releases of the members that answer.
     pub releases: BTreeMap<MemberId, Release>,
     /// The highest revision that a member reports.
@@ -281,6 +284,7 @@ impl Facts {
         let may_recover = |it: &Member| it.served && !it.is_healthy() && it.host.as_deref().is_some_and(runs);
         cluster.list != ListState::Agreed
             || !cluster.cuts.is_empty()
+            || !cluster.unknown_links.is_empty()
             || cluster.members.iter().any(may_recover)
     }
 }

@@ -147,9 +147,7 @@ impl State<'_> {
         if self.facts.cluster.no_space {
             reasons.push(self.no_space());
         }
-        if !self.cuts().is_empty() {
-            reasons.push(Reason::Cut(self.cuts()));
-        }
+        reasons.extend(self.check_links(None).err());
         for host in &self.hosts {
             let Some(entry) = self.entry(&host.wanted.name) else {
                 if !host.has_pod_trouble() {

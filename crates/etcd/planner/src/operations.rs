@@ -228,9 +228,7 @@ impl State<'_> {
     fn check_all_healthy(&self) -> Planned {
         match self.broken_voters() {
             broken if !broken.is_empty() => Err(Reason::NotAllHealthy(broken)),
-            // the next leader may not reach everybody
-            _ if !self.cuts().is_empty() => Err(Reason::Cut(self.cuts())),
-            _ => Ok(()),
+            _ => self.check_links(None),
         }
     }
 

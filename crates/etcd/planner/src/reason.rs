@@ -108,6 +108,7 @@ pub enum Reason {
     NoLogin,
     Corrupt(Vec<String>),
     Cut(Vec<(String, String)>),
+    LinksUnknown(Vec<(String, String)>),
     Due(Due),
     Pods(PodTrouble),
     // the request
@@ -426,6 +427,11 @@ impl fmt::Display for Reason {
             Self::Corrupt(members) => {
                 format!("the cluster refuses writes: the alarm CORRUPT is raised, and the data of {} differs", list(members))
             }
+            Self::LinksUnknown(links) => format!(
+                "it is unknown whether {} reach each other, since their client ports did not answer /metrics in time: \
+                 check their load and the way to these ports, and try again",
+                pairs(links)
+            ),
             Self::Cut(cuts) => format!("{} cannot reach each other: check the network and the peer port between them", pairs(cuts)),
             Self::Due(due) => due.to_string(),
             Self::Pods(trouble) => trouble.to_string(),

@@ -288,7 +288,8 @@ impl<'a> State<'a> {
     pub(crate) fn count_without(&self, id: MemberId, voters: usize) -> VoterCount {
         let staying: Vec<MemberId> =
             self.voters().filter(|it| it.is_healthy() && it.id != id).map(|it| it.id).collect();
-        VoterCount::new(largest_connected(&staying, &self.facts.cluster.cuts), voters)
+        let doubtful = [&self.facts.cluster.cuts[..], &self.facts.cluster.unknown_links].concat();
+        VoterCount::new(largest_connected(&staying, &doubtful), voters)
     }
 
     /// The size of the largest store.

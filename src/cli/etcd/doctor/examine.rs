@@ -252,9 +252,8 @@ async fn collect(
 ) -> (Facts, Observation) {
     let mut seen = reach.observe_with_cuts().await;
     if seen.is_denied {
-        let cuts = std::mem::take(&mut seen.cuts);
         Box::pin(log_in(context, group, reach, &mut seen)).await;
-        seen.cuts = cuts;
+        reach.add_cuts(&mut seen).await;
     }
     let of = async |found: &Found| {
         let member = seen.find(&TargetMember::host(&found.label));

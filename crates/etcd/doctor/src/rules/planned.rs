@@ -104,7 +104,7 @@ pub(super) fn as_it_is(cluster: &Cluster, known: &Planned) -> Finding {
     let plain = finding(known.kind, Cause::Planned((*known.reason).clone())).shown_by(known.evidence.clone());
     match &*known.reason {
         // no log knows more
-        Reason::Doubt(_) | Reason::NotMember(_) | Reason::NoLogin if known.advice.is_none() => {
+        Reason::Doubt(_) | Reason::NotMember(_) | Reason::NoLogin | Reason::LinksUnknown(_) if known.advice.is_none() => {
             plain.only(Step::Status)
         }
         // etcd keeps its connections, and TCP doubles the pause after each packet that is dropped

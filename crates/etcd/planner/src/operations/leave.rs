@@ -2,6 +2,7 @@
 
 use super::Planned;
 use crate::facts::Member;
+use crate::id::MemberId;
 use crate::state::{Data, State};
 use crate::{Reason, Removal, Step};
 
@@ -94,10 +95,7 @@ impl State<'_> {
                 if self.corrupt && !differing.contains(&member.id) {
                     return Err(Reason::Corrupt(self.differing()));
                 }
-                // the next leader may not reach everybody
-                if self.cuts().iter().any(|(one, other)| ![one, other].contains(&&member.label())) {
-                    return Err(Reason::Cut(self.cuts()));
-                }
+                self.check_links(Some(member))?;
             }
         }
         self.push(Step::RemoveMember { id: member.id, label: member.label(), why });
@@ -110,14 +108,32 @@ impl State<'_> {
         after: crate::quorum::VoterCount,
         restart: bool,
     ) -> Reason {
+        if let Err(unknown @ Reason::LinksUnknown(_)) = self.check_links(Some(member)) {
+            return unknown;
+        }
+
         let broken = self.broken_voters().into_iter().filter(|it| *it != member.label()).collect();
-        Reason::WouldLoseQuorum { member: member.label(), restart, after, broken, cuts: self.cuts() }
+        let cuts = self.labels_of(&self.facts.cluster.cuts);
+        Reason::WouldLoseQuorum { member: member.label(), restart, after, broken, cuts }
     }
 
-    /// The pairs of members that have no connection.
-    pub(crate) fn cuts(&self) -> Vec<(String, String)> {
+    /// Checks that the next leader will reach everybody, except for a member that leaves.
+    pub(crate) fn check_links(&self, leaving: Option<&Member>) -> Planned {
+        let stays = |(one, other): &(String, String)| {
+            leaving.is_none_or(|member| ![one, other].contains(&&member.label()))
+        };
+        let cuts = self.labels_of(&self.facts.cluster.cuts);
+        if cuts.iter().any(stays) {
+            return Err(Reason::Cut(cuts));
+        }
+
+        let unknown = self.labels_of(&self.facts.cluster.unknown_links);
+        if unknown.iter().any(stays) { Err(Reason::LinksUnknown(unknown)) } else { Ok(()) }
+    }
+
+    fn labels_of(&self, links: &[(MemberId, MemberId)]) -> Vec<(String, String)> {
         let label = |id| self.members.iter().find(|it| it.id == id).map(Member::label);
-        let pairs = self.facts.cluster.cuts.iter().filter_map(|(one, other)| label(*one).zip(label(*other)));
+        let pairs = links.iter().filter_map(|(one, other)| label(*one).zip(label(*other)));
         let mut pairs: Vec<_> =
             pairs.map(|(one, other)| if one < other { (one, other) } else { (other, one) }).collect();
         pairs.sort();

@@ -76,6 +76,7 @@ impl Reason {
             | Self::NoLogin
             | Self::Corrupt(_)
             | Self::Cut(_)
+            | Self::LinksUnknown(_)
             | Self::OutsideRun(_)
             | Self::Intact { .. }
             | Self::KeepsFiles(_)
@@ -120,6 +121,7 @@ impl Reason {
             | Self::Joining(_)
             | Self::NoLogin
             | Self::Cut(_)
+            | Self::LinksUnknown(_)
             | Self::Due(_)
             | Self::Pods(_) => Nature::Later,
             Self::Corrupt(_)

@@ -73,6 +73,7 @@ impl World {
                     (false, true, Some(*old));
             }
             ("stage", _) => self.stage(&hosts, "stray", 0),
+            ("delay-metrics", [one, other]) => self.unknown_links.push((*one, *other)),
             ("separate", [one, other]) => self.cuts.push((*one.min(other), *one.max(other))),
             ("second-name", [alias, of]) => {
                 self.hosts[*alias] = Host { listed: true, alias_of: Some(*of), ..Host::default() }

@@ -270,6 +270,8 @@ impl World {
                 .map(|disk| MemberId::new(disk.member))
                 .filter(|id| healthy.contains(id) && self.is_active(at))
         };
+        seen.unknown_links =
+            self.unknown_links.iter().filter_map(|(one, other)| id(*one).zip(id(*other))).collect();
         seen.cuts = self.cuts.iter().filter_map(|(one, other)| id(*one).zip(id(*other))).collect();
         seen
     }

@@ -214,6 +214,8 @@ pub(crate) struct World {
     pub(crate) dice: Option<SeededRandom>,
     /// Pairs of hosts that cannot reach each other.
     pub(crate) cuts: Vec<(usize, usize)>,
+    /// Pairs of hosts whose metrics come too late.
+    pub(crate) unknown_links: Vec<(usize, usize)>,
     /// The hosts of all current leaders, each with those of its followers.
     pub(crate) leaders: Vec<(usize, Vec<usize>)>,
     pub(crate) served: BTreeSet<u64>,
@@ -281,6 +283,7 @@ impl World {
             hosts: (0..hosts).map(|at| Host { listed: at < listed, ..Host::default() }).collect(),
             dice,
             cuts: Vec::new(),
+            unknown_links: Vec::new(),
             leaders: Vec::new(),
             served: BTreeSet::new(),
             next_id: 2 * FIRST_CLUSTER,
