@@ -131,12 +131,14 @@ fn advertised(config: &Sources) -> Vec<(&'static str, String)> {
     let address = |name, port: u16| {
         config.text(name).map(|text| if text.contains(':') { text } else { format!("{text}:{port}") })
     };
-    let of_api = address("restapi.connect_address", 80).or_else(|| address("restapi.listen", 80));
+    let of_api = match address("restapi.connect_address", 80) {
+        None => {
+            ("restapi.listen (used since restapi.connect_address is not set)", address("restapi.listen", 80))
+        }
+        own => ("restapi.connect_address", own),
+    };
 
-    let both = [
-        ("restapi.connect_address", of_api),
-        ("postgresql.connect_address", address("postgresql.connect_address", 5432)),
-    ];
+    let both = [of_api, ("postgresql.connect_address", address("postgresql.connect_address", 5432))];
     both.into_iter().filter_map(|(name, address)| Some((name, address?))).collect()
 }
 
