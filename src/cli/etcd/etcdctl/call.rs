@@ -140,14 +140,24 @@ impl Call {
         }
     }
 
+    /// The variables that stand for its options. etcdctl fails if it gets a setting in both ways.
+    fn replaced_variables(&self) -> Vec<String> {
+        let options = self.words.iter().take_while(|word| *word != "--");
+        options
+            .filter_map(|word| word.strip_prefix("--")?.split('=').next())
+            .filter(|name| name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-'))
+            .map(|name| format!("ETCDCTL_{}", name.to_uppercase().replace('-', "_")))
+            .collect()
+    }
+
     /// The script for the host. The variables in `found` count unless its profile or an option sets them.
     pub(super) fn script(&self, profile: &str, found: &std::collections::BTreeMap<String, String>) -> String {
-        let is_option = |name: &str| {
-            let option = name.to_lowercase().replace("etcdctl_", "--");
-            self.words.iter().any(|word| word.split('=').next() == Some(&option))
-        };
-        let defaults = found.iter().filter(|(name, _)| !is_option(name));
-        let defaults: Vec<String> = defaults
+        let replaced = self.replaced_variables();
+        let has_endpoints = replaced.iter().any(|name| name == "ETCDCTL_ENDPOINTS");
+        let unset: Vec<String> = replaced.iter().map(|name| format!("unset {name}\n")).collect();
+
+        let defaults: Vec<String> = found
+            .iter()
             .map(|(name, value)| format!("[ -n \"${name}\" ] || export {name}={}\n", quote(value)))
             .collect();
         let login = self.login.as_ref().map(|login| format!("export ETCDCTL_USER={}\n", quote(login)));
@@ -155,10 +165,11 @@ impl Call {
         let promotes = positional(&self.words).starts_with(&["member", "promote"]);
         format!(
             "PATH=$PATH:/usr/local/bin\n[ ! -e {profile} ] || . {profile} </dev/null >&2\n\
-             {}{}{}set -- {}\n{RUN}",
+             {}{}{}{}set -- {}\n{RUN}",
             defaults.concat(),
             login.unwrap_or_default(),
-            if promotes && !is_option("ETCDCTL_ENDPOINTS") { TO_LEADER } else { "" },
+            if promotes && !has_endpoints { TO_LEADER } else { "" },
+            unset.concat(),
             join(&self.words)
         )
     }
