@@ -61,7 +61,9 @@
                 msg: "New settings take effect once the members restart: ./etcd.yml -t etcd_launch"
               vars:
                 quorate_summary: true
-              when: etcd_conf_file is changed and ansible_run_tags | intersect(['all', 'etcd_launch']) == [] and not ansible_check_mode
+              when:
+                - etcd_conf_file is changed and ansible_run_tags | intersect(['all', 'etcd_launch']) == [] and not ansible_check_mode
+                - etcd_conf_text.splitlines() | symmetric_difference(etcd_noted.splitlines()) | reject('match', 'initial-cluster|#|$') | list != []
         - tags: etcd_cert
           block:
             - ansible.builtin.import_tasks: cert_issue.yml
