@@ -108,7 +108,10 @@ impl StartSettings {
     /// Whether a copy beside one of its files may be read, too: by the kubelet, or through a pattern in the unit.
     pub(crate) fn reads_copies(&self) -> bool {
         self.is_manifest
-            || self.other_lines.iter().any(|line| line.key == "EnvironmentFile" && line.value.ends_with('*'))
+            || self
+                .other_lines
+                .iter()
+                .any(|line| line.key == "EnvironmentFile" && line.value.trim_end().ends_with('*'))
     }
 
     fn load(
