@@ -53,6 +53,16 @@ pub enum Level {
 }
 
 impl Level {
+    /// Whether a mapping of this level hides a weaker one, even with `hash_behaviour=merge`.
+    fn replaces(self, weaker: Self) -> bool {
+        matches!(
+            (self, weaker),
+            (Self::Set, Self::Set)
+                | (Self::IncludeParams, Self::IncludeParams)
+                | (Self::Task | Self::Block, Self::Block)
+        )
+    }
+
     /// The number in Ansible's list of 22, and the words for it. The inventory has the numbers from 3 to 10.
     pub fn describe(self) -> (u8, &'static str) {
         match self {
@@ -146,15 +156,15 @@ impl Layers<'_> {
     /// The value of a variable. With `merges`, mappings are merged, down to the first level that has another type.
     pub(super) fn lookup(&self, name: &str, merges: bool) -> Option<Value> {
         let mut mappings = Vec::new();
-        let mut was_set = false;
+        let mut last_found = None;
         let other = self.walk(&mut |level, _, vars| match vars.get(name) {
             None => ControlFlow::Continue(()),
-            // an older layer has a value that was replaced
-            Some(_) if level == Level::Set && std::mem::replace(&mut was_set, true) => {
+            Some(_) if last_found.is_some_and(|stronger: Level| stronger.replaces(level)) => {
                 ControlFlow::Continue(())
             }
             Some(Value::Dict(entries)) if merges => {
                 mappings.push(entries.clone());
+                last_found = Some(level);
                 ControlFlow::Continue(())
             }
             Some(value) => ControlFlow::Break(value.clone()),

@@ -51,7 +51,8 @@ pub struct PlayVars {
     pub dir: PathBuf,
     /// Whether the playbook is one of Quorate's, or a project's copy of one.
     pub(super) is_of_quorate: bool,
-    hash_behaviour: HashBehaviour,
+    /// Whether mappings of different levels are merged.
+    pub hash_behaviour: HashBehaviour,
     /// How often `absences` has grown.
     absences_version: AtomicUsize,
     /// The lists of hosts that a task has read last.

@@ -69,6 +69,10 @@ pub fn load(
     // included tasks inherit only `apply` and the variables of the include; these take precedence over facts
     if !step.task.vars.is_empty() {
         context.include_params.insert(0, step.task.vars.clone());
+        // They are merged with the variables of blocks inside the include, but hide those of the blocks around it.
+        if vars.hash_behaviour == quorate_inventory::HashBehaviour::Merge {
+            context.block_vars.insert(0, step.task.vars.clone());
+        }
     }
     if !include.locals.is_empty() {
         context.include_params.insert(0, Arc::new(include.locals.clone()));
