@@ -102,6 +102,7 @@ impl Schedule {
                 self.hosts[other].last = Some(step.id);
             }
             if is_spared && is_here && self.hosts[other].has_rescue(&self.program) {
+                self.actions.push(Action::Absent { host: other, at });
                 self.enter_failure(other, at);
             } else if failed {
                 // as in ansible-core: once for the step, and once because its failure affects all hosts
