@@ -142,11 +142,8 @@ impl PlayCompiler {
         for entries in play.importing_sections() {
             roles_in_context(entries, &handler_context, &mut roles);
         }
-        let (imported, mut listed): (Vec<_>, Vec<_>) =
+        let (imported, listed): (Vec<_>, Vec<_>) =
             roles.iter().partition(|(role, _)| role.parents.iter().chain([role]).any(|it| it.from_task));
-        // handlers see the variables of the task that imports their role, so those are added for each import
-        let mut seen = HashSet::new();
-        listed.retain(|(role, _)| seen.insert((role.identity, &role.role.path)));
         // the order of ansible-core: handlers of the play's roles, of the play, of the roles that tasks import
         let handler_slots = (listed.iter().map(|(role, context)| (&role.handlers, context)))
             .chain([(&play.handlers, &handler_context)])
