@@ -130,7 +130,7 @@ pub struct Postgres {
     pub identifier: Option<u64>,
     /// The settings of its cluster as Patroni last saw them, as JSON.
     pub settings: Secret,
-    /// It has a process.
+    /// It has started, and neither stops nor recovers from a crash.
     pub runs: bool,
     /// It runs as a primary.
     pub is_primary: bool,

@@ -2,14 +2,13 @@
 
 use super::{is_ours, service};
 use crate::examiner::network::{LISTENING, sockets};
-use crate::examiner::process::known_text;
+use crate::examiner::process::{content, known_text};
 use crate::examiner::{Process, entries, now, output, text};
 use quorate_host::Unread;
 use quorate_host::clients::{Patroni, Postgres, Secret};
 use quorate_module::Ctx;
 use quorate_system::glob::glob;
 use quorate_system::process::is_executable;
-use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -180,23 +179,32 @@ fn release(ctx: &Ctx, user: Option<&str>, patronictl: &str) -> Option<String> {
     by_interpreter().or_else(|| run(&[patronictl, "version"]))
 }
 
+/// A state in `pg_control`, where it follows the identifier and two versions.
+const IN_CRASH_RECOVERY: u32 = 4;
+
 fn postgres(data: &str) -> Postgres {
     let file = |name: &str| Path::new(data).join(name);
-    let mut identifier = [0; 8];
-    let read =
-        std::fs::File::open(file("global/pg_control")).and_then(|mut it| it.read_exact(&mut identifier));
+    let control = content(file("global/pg_control")).into_seen().unwrap_or_default();
     let state = text(file("postmaster.pid"));
     let pid = state.lines().next().and_then(|line| line.parse::<u32>().ok());
     let runs = pid.is_some_and(|pid| Path::new(&format!("/proc/{pid}")).is_dir());
+
+    // The status is missing early in a start, and before PostgreSQL 10. After a crash of a backend, it stays `ready`.
+    let has_started = match state.lines().nth(7) {
+        Some(status) => matches!(status.trim(), "ready" | "standby"),
+        None => text(file("PG_VERSION")).starts_with("9."),
+    };
+    let has_crashed = control.get(16..20) == Some(&IN_CRASH_RECOVERY.to_ne_bytes());
+
     let receives = |process: &Process| {
         let title = process.read("cmdline");
         title.starts_with("postgres: ") && ["walreceiver", "wal receiver"].iter().any(|it| title.contains(it))
     };
     Postgres {
         data: data.to_owned(),
-        identifier: read.ok().map(|()| u64::from_ne_bytes(identifier)),
+        identifier: control.first_chunk().copied().map(u64::from_ne_bytes),
         settings: text(file("patroni.dynamic.json")).into(),
-        runs: runs && state.lines().nth(7).is_none_or(|status| status.trim() != "starting"),
+        runs: runs && has_started && !has_crashed,
         is_primary: runs && !file("standby.signal").exists() && !file("recovery.conf").exists(),
         replicates: runs && Process::all().iter().any(receives),
     }
@@ -224,6 +232,28 @@ mod tests {
         assert_eq!(config("python3 patroni.py p.yml").as_deref(), Some("/w/p.yml"));
         assert_eq!(config("/usr/bin/patroni").as_deref(), Some(""));
         assert_eq!(config("sudo -u postgres patroni p.yml"), None);
+    }
+
+    #[test]
+    fn database_runs_only_between_its_start_and_a_crash() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("global")).unwrap();
+        let write = |name, bytes: &[u8]| std::fs::write(dir.path().join(name), bytes).unwrap();
+
+        for (release, status, state, runs) in [
+            ("15", "ready   ", 6_u32, true),
+            ("15", "standby ", 5, true),
+            ("15", "ready   ", 4, false),
+            ("15", "starting", 6, false),
+            ("15", "stopping", 6, false),
+            ("15", "", 6, false),
+            ("9.6", "", 6, true),
+        ] {
+            write("PG_VERSION", release.as_bytes());
+            write("postmaster.pid", format!("{}{}{status}", std::process::id(), "\n".repeat(7)).as_bytes());
+            write("global/pg_control", &[&[0; 16][..], &state.to_ne_bytes()].concat());
+            assert_eq!(postgres(dir.path().to_str().unwrap()).runs, runs, "{release} {status} {state}");
+        }
     }
 
     #[test]
