@@ -37,6 +37,8 @@ mock_modules:
   - etcd_compact
   - etcd_defrag
   - etcd_facts
+  - etcd_fallback
+  - etcd_files
   - etcd_guard
   - etcd_health
   - etcd_host_facts
@@ -49,6 +51,7 @@ mock_modules:
   - etcd_member
   - etcd_patroni
   - etcd_plan
+  - etcd_pod
   - etcd_release
   - etcd_release_facts
   - etcd_setting
@@ -63,3 +66,4 @@ mock_modules:
   - etcd_timer
   - etcd_survey
   - etcd_user
+  - etcd_volume
