@@ -105,15 +105,6 @@ impl StartSettings {
         Self::load(ctx, process, unit, running, Some(version), texts)
     }
 
-    /// Whether a copy beside one of its files may be read, too: by the kubelet, or through a pattern in the unit.
-    pub(crate) fn reads_copies(&self) -> bool {
-        self.is_manifest
-            || self
-                .other_lines
-                .iter()
-                .any(|line| line.key == "EnvironmentFile" && line.value.trim_end().ends_with('*'))
-    }
-
     fn load(
         ctx: &Ctx,
         process: &Dict,

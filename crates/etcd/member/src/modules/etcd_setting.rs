@@ -90,12 +90,9 @@ impl Module for EtcdSetting {
         {
             return Err(Failure::new(format!("etcd does not start with these settings: {}", refusal.words)));
         }
-
-        let hides_copies = !texts.is_empty() && editor.read_back(&Texts::new()).reads_copies();
         let (mut outcome, mut edits) = (Outcome::changed_if(!texts.is_empty()), Vec::new());
         for (path, new) in &texts {
-            let (old, copy) =
-                (read(path).unwrap_or_default(), copy_of(path, args.text("suffix"), hides_copies));
+            let (old, copy) = (read(path).unwrap_or_default(), copy_of(path, args.text("suffix")));
             if !ctx.check {
                 write(path, new, &copy)?;
             }
@@ -253,11 +250,9 @@ fn read(path: &str) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
-fn copy_of(path: &str, suffix: &str, is_hidden: bool) -> String {
-    match path.rsplit_once('/') {
-        Some((folder, name)) if is_hidden => format!("{folder}/.{name}{suffix}"),
-        _ => format!("{path}{suffix}"),
-    }
+/// The kubelet would take a visible copy for a second manifest.
+fn copy_of(path: &str, suffix: &str) -> String {
+    path.replacen("/kubernetes/manifests/", "/kubernetes/manifests/.", 1) + suffix
 }
 
 fn write(path: &str, text: &str, copy: &str) -> Result<(), Failure> {
