@@ -14,6 +14,7 @@
       etcd_setting:
         settings: "{{ etcd_set_plan.settings[etcd_turn] }}"
         suffix: "{{ etcd_set_plan.suffix }}"
+        hide_copy: true
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
       when: etcd_set_plan.edits[etcd_turn] != []
@@ -47,9 +48,13 @@
   rescue:
     - name: Put the old file back
       ansible.builtin.command:
-        argv: [sh, -c, 'cat -- "$1$2" >"$1" && systemctl daemon-reload', sh, "{{ item.path }}", "{{ etcd_set_plan.suffix }}"]
-        removes: "{{ item.path }}{{ etcd_set_plan.suffix }}"
-      loop: "{{ etcd_set_plan.edits[etcd_turn] }}"
+        argv: [sh, -c, 'cat -- "$1" >"$2" && systemctl daemon-reload', sh, "{{ etcd_set_copy }}", "{{ item.0.path }}"]
+        removes: "{{ etcd_set_copy }}"
+      vars:
+        etcd_set_copy: "{{ item.0.path | dirname }}/{{ item.1 }}{{ item.0.path | basename }}{{ etcd_set_plan.suffix }}"
+      loop: "{{ etcd_set_plan.edits[etcd_turn] | product(['', '.']) | list }}"    # the copy may be hidden
+      loop_control:
+        label: "{{ etcd_set_copy }}"
 
     - ansible.builtin.import_role:
         name: etcd

@@ -112,7 +112,10 @@ async fn edit(
             }
         }
     }
-    arguments.update(&quorate_value::dict! {"settings" => quorate_looking::trial::as_flags(settings), "suffix" => settings::copy_suffix()});
+
+    arguments.insert("settings", trial::as_flags(settings));
+    arguments.insert("suffix", settings::copy_suffix());
+    arguments.insert("hide_copy", true);
     let is_real = args.yes && !args.shape.check;
     let result =
         found.host.run_in_mode("etcd_setting", arguments, !is_real, PATIENCE).await.map_err(failed)?;

@@ -10,6 +10,7 @@
     settings:
       listen-peer-urls: "{{ etcd_next.listen }}"
     suffix: .before-tls
+    hide_copy: true
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
   when: etcd_next.listen is defined

@@ -105,6 +105,13 @@ impl StartSettings {
         Self::load(ctx, process, unit, running, Some(version), texts)
     }
 
+    /// Whether its unit reads files by a pattern that also matches their names with a suffix.
+    pub(crate) fn has_open_pattern(&self) -> bool {
+        self.other_lines
+            .iter()
+            .any(|line| line.key == "EnvironmentFile" && line.value.trim_end().ends_with('*'))
+    }
+
     fn load(
         ctx: &Ctx,
         process: &Dict,

@@ -37,6 +37,7 @@ static SPEC: Spec = Spec::new(
     Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs."),
     Param::path("data").doc("The data directory of the running member. Default: the one in its settings."),
     Param::str("suffix").default_str(".before-set").doc("The end of the name of each file's copy. An existing copy is kept."),
+    Param::bool("hide_copy").default_bool(false).doc("Begin the copy's name with a dot if a pattern in the unit's `EnvironmentFile` could match it."),
 ]);
 
 /// New texts by the paths of their files.
@@ -90,9 +91,13 @@ impl Module for EtcdSetting {
         {
             return Err(Failure::new(format!("etcd does not start with these settings: {}", refusal.words)));
         }
+
+        let hides_copies =
+            args.bool("hide_copy") && !texts.is_empty() && editor.read_back(&Texts::new()).has_open_pattern();
         let (mut outcome, mut edits) = (Outcome::changed_if(!texts.is_empty()), Vec::new());
         for (path, new) in &texts {
-            let (old, copy) = (read(path).unwrap_or_default(), copy_of(path, args.text("suffix")));
+            let (old, copy) =
+                (read(path).unwrap_or_default(), copy_of(path, args.text("suffix"), hides_copies));
             if !ctx.check {
                 write(path, new, &copy)?;
             }
@@ -250,9 +255,14 @@ fn read(path: &str) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
-/// The kubelet would take a visible copy for a second manifest.
-fn copy_of(path: &str, suffix: &str) -> String {
-    path.replacen("/kubernetes/manifests/", "/kubernetes/manifests/.", 1) + suffix
+fn copy_of(path: &str, suffix: &str, is_hidden: bool) -> String {
+    // The kubelet would take a visible copy for a second manifest.
+    let is_hidden = is_hidden || path.contains("/kubernetes/manifests/");
+
+    match path.rsplit_once('/') {
+        Some((folder, name)) if is_hidden => format!("{folder}/.{name}{suffix}"),
+        _ => format!("{path}{suffix}"),
+    }
 }
 
 fn write(path: &str, text: &str, copy: &str) -> Result<(), Failure> {

@@ -183,6 +183,7 @@ impl Rewrite {
         for (host, args) in &self.settings {
             let mut args = args.clone();
             args.insert("suffix", &suffix);
+            args.insert("hide_copy", true);
             let edited = hosts::run(context, host, job("etcd_setting", args), Vec::new()).await;
             edited.map_err(|why| format!("cannot change the settings on {host}: {why}"))?;
         }
