@@ -63,7 +63,7 @@ class Lab:
             result := self.do("up", *options, *(f"--host={name}={address}" for name, address in self.machines.items()))
         )
         self.off.clear()
-        self.image = self.image or (result.stdout + result.stderr).partition("base image: ")[2].split("\n")[0]
+        self.image = self.image or (result.stdout + result.stderr).rpartition("base image: ")[2].split("\n")[0]
         self.paths = dict(line.removeprefix("QUORATE_LAB_").split("=", 1) for line in must(self.do("env")).splitlines())
 
     def down(self) -> None:
