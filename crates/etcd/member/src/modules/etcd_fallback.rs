@@ -210,7 +210,8 @@ impl WayBack<'_> {
         changed.retain(|name| next.all().contains_key(name));
 
         if differences.is_empty() {
-            differences.extend(newer.iter().map(|path| format!("{path} is newer than its process")));
+            let edited = newer.iter().filter(|path| !former.has_text_of(path));
+            differences.extend(edited.map(|path| format!("{path} is newer than its process")));
         }
         if explains && !differences.is_empty() {
             differences.extend(self.without_effect(&changed, newer));

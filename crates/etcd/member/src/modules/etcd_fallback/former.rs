@@ -102,6 +102,11 @@ impl Former {
         process.ticks() == Some(self.process.1) && is_member(process)
     }
 
+    /// Whether a file is known to be as the process has read it.
+    pub(super) fn has_text_of(&self, path: &str) -> bool {
+        fs::read_to_string(path).is_ok_and(|text| self.files.get(path) == Some(&text))
+    }
+
     pub(super) fn launched(&self) -> Settings {
         from_command(&self.words, &self.variables)
     }
