@@ -6,7 +6,7 @@ use quorate_host::{Reading, Unread};
 use quorate_module::Ctx;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{ErrorKind, Read as _, Write as _};
-use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs as _};
+use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::time::{Duration, Instant};
 
 /// Long enough for the one repetition of a lost first packet, which comes after a second.
@@ -47,20 +47,35 @@ fn probe_one(url: &str, count: u32) -> Probe {
         ms: results.iter().flatten().copied().collect(),
         refused: results.iter().filter(|it| **it == Err(ErrorKind::ConnectionRefused)).count(),
         source: super::site::source(&address.ip().to_string()).and_then(|source| source.parse().ok()),
-        drops_large: results.iter().all(Result::is_ok) && drops_large_packets(address),
+        drops_large: results.iter().all(Result::is_ok)
+            && drops_large_packets(address, url.starts_with("https:")),
     }
 }
 
 /// Whether small requests get a reaction, and those that fill whole packets get none, twice in a row.
-fn drops_large_packets(address: SocketAddr) -> bool {
-    let reacts = |padding: usize| {
+fn drops_large_packets(address: SocketAddr, has_tls: bool) -> bool {
+    let reacts = |padding: u16| {
         let mut stream = TcpStream::connect_timeout(&address, TIMEOUT).ok()?;
         stream.set_read_timeout(Some(TIMEOUT)).and_then(|()| stream.set_write_timeout(Some(TIMEOUT))).ok()?;
-        let request = format!("GET /version HTTP/1.0\r\nPadding: {}\r\n\r\n", "x".repeat(padding));
-        let read = stream.write_all(request.as_bytes()).and_then(|()| stream.read_exact(&mut [0]));
+        let read = send_padded(&mut stream, has_tls, padding).and_then(|()| stream.read_exact(&mut [0]));
         Some(!read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock))
     };
     (0..2).all(|_| reacts(10_000) == Some(false) && reacts(1) == Some(true))
+}
+
+/// With TLS, this is a handshake that is given up. etcd logs it as it logs any check of its port, and not as a client without TLS.
+fn send_padded(stream: &mut TcpStream, has_tls: bool, length: u16) -> std::io::Result<()> {
+    const HANDSHAKE_RECORD: [u8; 3] = [22, 3, 1];
+    const LONGER_HELLO: [u8; 4] = [1, 0, 0xff, 0xff];
+
+    let padding = "x".repeat(length.into());
+    if !has_tls {
+        return stream.write_all(format!("GET /version HTTP/1.0\r\nPadding: {padding}\r\n\r\n").as_bytes());
+    }
+
+    let size = (length + LONGER_HELLO.len() as u16).to_be_bytes();
+    stream.write_all(&[&HANDSHAKE_RECORD[..], &size, &LONGER_HELLO, padding.as_bytes()].concat())?;
+    stream.shutdown(Shutdown::Write)
 }
 
 /// Milliseconds until the connection is open.
