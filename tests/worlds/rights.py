@@ -45,6 +45,7 @@ AREAS = {
     "programs": rf"/opt/etcd{BELOW}|/usr(/local)?/bin/etcd\w*|/var/(lib|cache|log)/(apt|dpkg|debconf).*|.*/etcd-(server|client).*"
     r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd(\.dpkg-new)?|/usr/(share|lib/systemd)/.*etcd.*"
     r"|/usr/sbin/policy-rc\.d",
+    "transfer": rf"{{data}}/\.moving{BELOW}",
     "mark": r"{data}/member/\.identity",
     "members": "its members|/etc/prometheus/targets(/etcd.*)?",
     "logins": "its users|its roles",
@@ -87,6 +88,7 @@ OF_OPTIONS = {
     "--clear-alarm": "history",
     "--every": "lock timer",
     "--accept-data": "mark",
+    "--with-data": "transfer",
     "apt-get": "programs",
     "data-dir=": "keys history identity",
 }
