@@ -1,5 +1,6 @@
 //! Reasons for which `etcd.yml` refuses a run before it changes anything, with advice.
 
+use crate::live::Liveness;
 use serde::{Deserialize, Serialize};
 
 use super::SetupInput;
@@ -98,6 +99,11 @@ impl SetupRefusal {
             format!("quorate etcdctl member add {} --learner=true --peer-urls={peer}", input.member);
         let (found, answers) = (input.seen.why.join("; "), input.cluster.why.join("; "));
         match self {
+            Self::Runs if input.seen.verdict == Some(Liveness::Unknown) => format!(
+                "it is not known whether a member runs on {host} ({found}), and {protection}, so its data was left \
+                 alone. Check that the host has the address of {peer} (etcd_address), and that no firewall drops \
+                 packets to etcd's ports"
+            ),
             Self::Runs => format!(
                 "this run would destroy the member on {host} ({found}), but {protection}, which forbids it. Nothing \
                  was changed. Only etcd.yml -t etcd_purge destroys the cluster anyway"

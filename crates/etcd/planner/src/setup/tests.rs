@@ -62,6 +62,18 @@ fn join(it: &mut SetupInput, hosts: &[&str]) {
 }
 
 #[test]
+fn silent_address_gets_no_advice_to_purge() {
+    for (verdict, advice) in [(Liveness::Live, "etcd_purge"), (Liveness::Unknown, "etcd_address")] {
+        let input = SetupInput { seen: with_data(verdict, 1), ..SetupInput::default() };
+        let cause = input.decide().refusal.unwrap().cause(&input);
+
+        let named: Vec<&str> =
+            ["etcd_purge", "etcd_address"].into_iter().filter(|it| cause.contains(it)).collect();
+        assert_eq!(named, [advice]);
+    }
+}
+
+#[test]
 fn each_obstacle_ends_the_run_with_its_own_refusal() {
     #[rustfmt::skip] // read in columns
     let cases: &[(&str, Change)] = &[
