@@ -15,6 +15,7 @@ OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|kube-scheduler|kube-control
 # What changes while nobody runs a command, or at each login.
 LIFE = [
     "its revision|key /(app/at|pg|service|registry)/.*|key compact_rev_key",
+    r"key app|/run/app\.written",  # of coredns.sh
     f"{APP}/(written|pulse|tick|rows|created)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
     "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
@@ -116,4 +117,7 @@ def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
         "files": "|".join(map(re.escape, site.files)),
     }
     patterns = [pattern.format(**values) for pattern in [*LIFE, *RECORDS, *(AREAS[area] for area in areas)]]
+    if site.world.has_pods:
+        # These use another etcd, and the set-up has just changed their manifests.
+        patterns.append("process kube-(scheduler|controller) .*")
     return re.compile("|".join(patterns + more))
