@@ -64,7 +64,8 @@ impl Former {
             if newer([&file].into_iter(), process).is_empty() {
                 // The role changes this line after the first start, so that a member without data founds no cluster.
                 let as_member = |text: String| {
-                    text.replace("\ninitial-cluster-state: new", "\ninitial-cluster-state: existing")
+                    text.replace("new # until /etc/etcd/joining is gone\n", "new\n")
+                        .replace("\ninitial-cluster-state: new", "\ninitial-cluster-state: existing")
                 };
                 let is_of_role = |text: &str| text.contains("written by etcd.yml");
                 let text = fs::read_to_string(file)
