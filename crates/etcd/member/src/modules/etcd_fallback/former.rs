@@ -40,6 +40,18 @@ fn record(name: &str) -> String {
     format!("/run/quorate-{}.former", name.trim_end_matches(".service"))
 }
 
+/// A file as the role leaves it after the first start, so that a member without data founds no cluster.
+fn as_member(text: String) -> String {
+    if !text.contains("written by etcd.yml") {
+        return text;
+    }
+
+    let founds = |line: &str| line.starts_with("initial-cluster-state: new");
+    text.split_inclusive('\n')
+        .map(|line| if founds(line) { "initial-cluster-state: existing\n" } else { line })
+        .collect()
+}
+
 impl Former {
     /// `None` if it has ended.
     pub(super) fn of(process: Process) -> Option<Self> {
@@ -62,15 +74,7 @@ impl Former {
             let Some(path) = named else { continue };
             let file = file_of_process(process.0, &path);
             if newer([&file].into_iter(), process).is_empty() {
-                // The role changes this line after the first start, so that a member without data founds no cluster.
-                let as_member = |text: String| {
-                    text.replace("new # until /etc/etcd/joining is gone\n", "new\n")
-                        .replace("\ninitial-cluster-state: new", "\ninitial-cluster-state: existing")
-                };
-                let is_of_role = |text: &str| text.contains("written by etcd.yml");
-                let text = fs::read_to_string(file)
-                    .ok()
-                    .map(|text| if is_of_role(&text) { as_member(text) } else { text });
+                let text = fs::read_to_string(file).ok().map(as_member);
                 former.files.extend(text.map(|text| (path, text)));
             }
         }
@@ -129,6 +133,18 @@ mod tests {
 
     fn with_flag(flag: &str) -> Former {
         Former { words: vec!["/bin/etcd".to_owned(), flag.to_owned()], ..Former::default() }
+    }
+
+    #[test]
+    fn only_a_founder_of_the_role_comes_back_as_a_member() {
+        let file = |author: &str, state: &str| {
+            format!("# written by {author}\ninitial-cluster-state: {state}\nname: a\n")
+        };
+
+        for state in ["new", "new # a comment", "existing"] {
+            assert_eq!(as_member(file("etcd.yml", state)), file("etcd.yml", "existing"));
+            assert_eq!(as_member(file("hand", state)), file("hand", state));
+        }
     }
 
     #[test]
