@@ -13,6 +13,8 @@ from witness import Picture, differences
 
 # A helper needs a moment to end after its connection.
 SETTLING_SECONDS = 5
+# An API server of Kubernetes writes this key when it compacts the store.
+COMPACTION = (STORE, "key compact_rev_key")
 
 
 class Audit:
@@ -44,14 +46,17 @@ class Audit:
         more = [*(f".*({one}).*" for one in self.wanted), *(f"{re.escape(path)}.*" for path in named)] if areas else []
         if self.is_troubled:
             areas |= {"process", "alarms"}
-            more += [f"unit {rights.OF_CLIENTS}.service"]
+            more += [f"unit {rights.OF_CLIENTS}.service", "process kube-apiserver .*"]
+
+        after = state.whole(site)
+        if before.get(COMPACTION) != after.get(COMPACTION):
+            areas.add("history")
         allowed = rights.allowed(site, areas, more)
 
         def forbidden(after: Picture, written: list[tuple[str, str]]) -> list[tuple[str, str]]:
             changed = dict.fromkeys(differences(before, after) + written)
             return [one for one in changed if not allowed.fullmatch(one[1]) and not has_run_out(one, before, after)]
 
-        after = state.whole(site)
         changed = forbidden(after, [] if "keys" in areas else state.written_between(site, before, after))
         of_store = [thing for thing in changed if thing[0] == STORE]
 

@@ -120,4 +120,7 @@ def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
     if site.world.has_pods:
         # These use another etcd, and the set-up has just changed their manifests.
         patterns.append("process kube-(scheduler|controller) .*")
+    if site.world.origin == "kubeadm" and "process" in areas:
+        # The controllers of a node lose their leases while its member is away, and a kubelet that hangs is restarted.
+        patterns.append(r"process (kube-(scheduler|controller)|runc\S*) .*|unit kubelet\.service")
     return re.compile("|".join(patterns + more))

@@ -429,6 +429,13 @@ class WholeStates(Case):
         lease = also("sync", lambda cluster: cluster.leases.update({"/app/0": 1}))
         self.ends("harm", "before the fault", f"{STOPPED} on=all", lease)
 
+    def test_an_api_server_may_compact_meanwhile(self):
+        def deed(cluster):
+            cluster.store({"compact_rev_key": "9"})
+            cluster.rest["its oldest revision"] = "9"
+
+        self.ends("right", "", BACKUP, also("backup", deed))
+
     def test_a_key_is_written_and_deleted_again(self):
         def deed(cluster):
             cluster.revision, cluster.written = 2, {"/passing"}
