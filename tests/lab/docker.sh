@@ -4,6 +4,8 @@
 mkdir -p /etc/docker /etc/systemd/system/docker.service.d /etc/systemd/system/containerd.service.d
 printf '{"storage-driver": "vfs", "iptables": false, "ip6tables": false, "bridge": "none", "ip-forward": false, "default-runtime": "lab", "runtimes": {"lab": {"path": "/usr/local/sbin/runc-lab"}}, "exec-opts": ["native.cgroupdriver=cgroupfs"]}\n' >/etc/docker/daemon.json
 for unit in docker containerd; do printf '[Service]\nLimitNOFILE=\nLimitNOFILE=1024:4096\nLimitNPROC=\nLimitCORE=\nOOMScoreAdjust=0\nExecStartPre=\n' >/etc/systemd/system/$unit.service.d/lab.conf; done
+# Docker turns IPv6 off in a container's own network, unless it sees no such setting. Those of a lab host are read-only.
+echo 'ExecStartPre=/bin/mount -t tmpfs -o ro none /proc/sys/net' >>/etc/systemd/system/docker.service.d/lab.conf
 cat >/usr/local/sbin/runc-lab <<'S3'
 #!/bin/sh
 for word; do

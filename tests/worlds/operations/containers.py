@@ -49,7 +49,7 @@ def import_containers(site: Site, operator: Operator) -> None:
     holds(site, site.hosts, "! systemctl is-active etcd && ! command -v etcd")
 
 
-@operation(1, needs=OURS)
+@operation(1, needs=OURS, changes=r"default\.target\.wants(/podman-restart|$)")
 def restart_containers(site: Site, operator: Operator) -> None:
     """They are not created again. The guard knows the engine's commands, and a member is back after a boot, as on Debian 13, too."""
     before, (_, sound, last) = identities(site), site.hosts
@@ -157,7 +157,7 @@ def take_rke_over(site: Site, operator: Operator) -> None:
     )
 
 
-@operation(1, needs=RKE, spares=1, grows=1, drawn_as="event=take-rke-over then event={}")
+@operation(1, needs=RKE, spares=1, grows=1, changes="/etc/kubernetes$", drawn_as="event=take-rke-over then event={}")
 def add_to_rke(site: Site, operator: Operator) -> None:
     add(site, operator)
     new = site.hosts[-1]
