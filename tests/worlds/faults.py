@@ -121,6 +121,13 @@ def node_lost(site: Site, hosts: list[str]) -> Act:
     assert isinstance(site, Pods)
     site.switch_off(hosts[0])
 
+    # The command is printed only once Kubernetes has given the pod up. The cause has to be right before that, too.
+    site.transcript.append(early := site.lab.shell(f"quorate status{site.selection}").stdout)
+    if "(its node " not in early:
+        raise Ending("untrue", "status does not name the lost node")
+    unready = f"{KUBECTL} wait --for=condition=Ready=false --timeout=10s pod/{hosts[0]}"
+    wait_for("Kubernetes to notice the loss", lambda: site.lab.on(site.client, unready), 180)
+
     def give_up() -> None:
         site.kubectl(re.findall(r"kubectl -n \S+ (delete [^)\n]*)", "\n".join(site.transcript))[-1])
         del site.node_of[hosts[0]]

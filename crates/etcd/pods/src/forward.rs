@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use crate::api::{in_background, private_folder};
-use crate::{Error, Result, Set, one_line};
+use crate::{Error, Pod, Result, Set, one_line};
 
 /// The node says nothing about a connection that it has made, and reports a refusal a moment after its answer.
 const FOR_REFUSAL: Duration = Duration::from_millis(250);
@@ -23,6 +23,8 @@ const FOR_REFUSAL: Duration = Duration::from_millis(250);
 const FOR_NODE: Duration = Duration::from_secs(6);
 /// The same if the pod is ready, so that the way to it is only slow.
 const FOR_LIVE_NODE: Duration = Duration::from_secs(11);
+/// The API server says this if it cannot reach the kubelet.
+const NO_KUBELET: &str = "error dialing backend";
 const PIECE: usize = 64 << 10;
 /// The first byte of each message names its stream.
 const DATA: u8 = 0;
@@ -33,12 +35,29 @@ impl Set {
     /// Connects to a port at the loopback address of a member's pod.
     pub async fn connect(&self, name: &str, port: u16) -> Result<BoxStream> {
         let pod = self.running(name).await?.filter(|pod| pod.started().is_some()).ok_or(Error::Closed)?;
+        let limit = if pod.is_ready() || self.api.is_behind_proxy { FOR_LIVE_NODE } else { FOR_NODE };
+        let why = match tokio::time::timeout(limit, Box::pin(self.forward(&pod, port))).await {
+            Ok(Err(Error::NotForwarded(said))) => format!("forwards no connection ({said})"),
+            Ok(other) => return other,
+            Err(_) => "does not answer".to_owned(),
+        };
+
+        let cure = if pod.is_ready() {
+            ". Kubernetes needs a minute to notice a lost node, so look again then".to_owned()
+        } else {
+            self.if_node_is_lost(&self.definition(name).await?).await
+        };
+        Err(Error::Failed(format!("its node {} {why}{cure}", pod.node())))
+    }
+
+    async fn forward(&self, pod: &Pod, port: u16) -> Result<BoxStream> {
+        let name = pod.name();
         if self.api.is_behind_proxy {
-            return Box::pin(self.connect_by_kubectl(pod.name(), port)).await;
+            return self.connect_by_kubectl(name, port).await;
         }
 
         let key = (pod.container_id(), port);
-        let resource = format!("pods/{}/portforward?ports={port}", pod.name());
+        let resource = format!("pods/{name}/portforward?ports={port}");
         let url = format!("ws://localhost{}", self.api.path(&resource)).parse();
         let request =
             ClientRequestBuilder::new(url.map_err(|_| Error::Failed(format!("invalid name {name}")))?);
@@ -46,27 +65,20 @@ impl Set {
             request.with_sub_protocol("v4.channel.k8s.io"),
             self.api.connect().await?,
         );
-        let opened = match tokio::time::timeout(if pod.is_ready() { FOR_LIVE_NODE } else { FOR_NODE }, opened)
-            .await
-        {
-            Ok(Ok((socket, _))) => Ok(socket),
-            Ok(Err(tungstenite::Error::Http(answer))) => {
+        let mut socket = match opened.await {
+            Ok((socket, _)) => socket,
+            Err(tungstenite::Error::Http(answer)) => {
                 let body = answer.body().as_deref().unwrap_or_default();
-                match self.api.refusal("GET", &resource, answer.status().as_u16(), body) {
-                    forbidden @ Error::Forbidden { .. } => return Err(forbidden),
+                return match self.api.refusal("GET", &resource, answer.status().as_u16(), body) {
+                    forbidden @ Error::Forbidden { .. } => Err(forbidden),
                     // a gateway may know only SPDY
-                    _ if pod.is_ready() => return Box::pin(self.connect_by_kubectl(pod.name(), port)).await,
-                    other => Err(format!("its node {} forwards no connection ({other})", pod.node())),
-                }
+                    other if pod.is_ready() && !other.to_string().contains(NO_KUBELET) => {
+                        self.connect_by_kubectl(name, port).await
+                    }
+                    other => Err(Error::NotForwarded(other.to_string())),
+                };
             }
-            Ok(Err(other)) => return Err(Error::NoServer(other.to_string())),
-            Err(_) => Err(format!("its node {} does not answer", pod.node())),
-        };
-        let mut socket = match opened {
-            Ok(socket) => socket,
-            Err(why) => {
-                return Err(Error::Failed(why + &self.if_node_is_lost(&self.definition(name).await?).await));
-            }
+            Err(other) => return Err(Error::NoServer(other.to_string())),
         };
 
         // each of the two streams begins with the number of the port
@@ -92,7 +104,10 @@ impl Set {
     async fn connect_by_kubectl(&self, pod: &str, port: u16) -> Result<BoxStream> {
         let folder = private_folder()?;
         let words = ["port-forward", "--address=127.0.0.1", &format!("pod/{pod}"), &format!(":{port}")];
-        let (kubectl, line) = in_background(&self.api.options, &folder, &words).await?;
+        let (kubectl, line) = match in_background(&self.api.options, &folder, &words).await {
+            Err(Error::NoServer(said)) if said.contains(NO_KUBELET) => return Err(Error::NotForwarded(said)),
+            other => other?,
+        };
         let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:")).unwrap_or_default();
         let mut stream = tokio::net::TcpStream::connect(address)
             .await

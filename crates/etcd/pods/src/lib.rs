@@ -48,6 +48,9 @@ pub enum Error {
     /// The API server has refused a request with this status.
     #[error("{1}")]
     Refused(u16, String),
+    /// The API server answers, but gets no connection to a pod from its node.
+    #[error("{0}")]
+    NotForwarded(String),
     /// Nothing listens at a port of a pod.
     #[error("connection refused")]
     Closed,
