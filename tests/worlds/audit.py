@@ -69,8 +69,9 @@ class Audit:
 
 
 def has_run_out(thing: tuple[str, str], before: Picture, after: Picture) -> bool:
-    """The lock of a killed run ends by itself, and so do the processes of an earlier login."""
-    is_passing = re.match(r"key quorate/lock|process (?!etcd ).* of (ssh\.service|session-)", thing[1])
+    """The lock of a killed run ends by itself, and so do the processes of an earlier login and of a deleted stand-in."""
+    processes = r"(?!etcd ).* of (ssh\.service|session-)|(loader|catatonit) "
+    is_passing = re.match(f"key quorate/lock|process ({processes})", thing[1])
     return bool(is_passing) and thing in before and thing not in after
 
 

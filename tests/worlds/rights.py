@@ -10,6 +10,7 @@ from hosts import APP, Site
 
 BELOW = "(/.*)?"
 UNITS = "/etc/systemd/system"
+CONTAINER = "[0-9a-f]{64}"
 OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|kube-scheduler|kube-controller|coredns)"
 
 # What changes while nobody runs a command, or at each login.
@@ -33,7 +34,7 @@ RECORDS = [
 AREAS = {
     "lock": "key quorate/lock.*",
     "process": r"unit (etcd|{unit})\.service|process .* of (etcd|{unit})\.service .*|/run/etcd(/started)?"
-    r"|process (etcd|conmon|containerd-shim|pause|catatonit) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
+    r"|process (etcd|conmon|containerd-shim|runc\S*|pause|catatonit) .*|unit (docker|libpod|cri-containerd)-.*|{data}/fixtures.*",
     "way-back": UNITS
     + r"/{unit}\.service\.d(/zz-quorate-fallback\.(conf|\d))?|"
     + UNITS
@@ -120,7 +121,13 @@ def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
     if site.world.has_pods:
         # These use another etcd, and the set-up has just changed their manifests.
         patterns.append("process kube-(scheduler|controller) .*")
+    if site.world.has_pods and "process" in areas:
+        # The scripts with which the containers of members start and stop.
+        patterns.append(f"process (sh|etcdctl) of {CONTAINER} .*")
+    if site.world.has_pods and "data" in areas:
+        # A killed repair leaves its stand-ins. `pods.of_the_owner` demands that they are gone after the event.
+        patterns.append(f"process loader of {CONTAINER} .*")
     if site.world.origin == "kubeadm" and "process" in areas:
         # The controllers of a node lose their leases while its member is away, and a kubelet that hangs is restarted.
-        patterns.append(r"process (kube-(scheduler|controller)|runc\S*) .*|unit kubelet\.service")
+        patterns.append(r"process kube-(scheduler|controller) .*|unit kubelet\.service")
     return re.compile("|".join(patterns + more))

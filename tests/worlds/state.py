@@ -15,6 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from hosts import Site
+from pods import VOLUMES
 from witness import Picture
 
 STORE = "the store"
@@ -32,6 +33,9 @@ def of_file(path: str) -> str:
     try:
         file = os.lstat(path)
         rights = f"{file.st_uid} {file.st_gid} {file.st_mode:o}"
+        if f"{VOLUMES}/" in path:
+            # At each start of a pod with an fsGroup, the kubelet gives that group all files of its volume.
+            rights = f"{file.st_uid} {file.st_mode & ~(stat.S_ISGID | stat.S_IRWXG):o}"
         if stat.S_ISLNK(file.st_mode):
             return f"link to {os.readlink(path)}"
         if stat.S_ISCHR(file.st_mode) and file.st_rdev == 0:

@@ -25,6 +25,7 @@ def scale(count: int, site: Site, operator: Operator) -> None:
     for pod in site.hosts[-count:] if count > 0 else []:
         site.add_volume(pod)
     site.commit()
+    operator.audit.is_troubled = True
     time.sleep(25)
     if "form two clusters" in operator.type(operator.addressed("status")).stdout:
         operator.fails("backup", "form 2 clusters")
