@@ -407,7 +407,7 @@ impl Setup {
 
     /// Whether Quorate's roles wrote its configuration.
     pub(crate) fn is_quorates(&self) -> bool {
-        self.configuration.as_ref().is_some_and(|it| it.text.contains("written by etcd.yml"))
+        self.configuration.as_ref().is_some_and(|it| quorate_settings::has_mark_of_role(&it.text))
     }
 
     /// Such as `unit etcd`.

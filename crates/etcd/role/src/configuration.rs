@@ -28,7 +28,7 @@ fn inherited_port(vars: &Vars<'_>) -> Result<Option<Settings>> {
     let of = |host: &Host| {
         let text = host.file("etcd.conf").unwrap_or_default();
         let written = quorate_settings::readable_part(text.as_bytes());
-        if text.to_lowercase().contains("written by etcd.yml") {
+        if quorate_settings::has_mark_of_role(text) {
             return text.contains("as before the takeover").then_some(written);
         }
         let settings = host.process.client_port.clone().unwrap_or(written);

@@ -35,6 +35,11 @@ pub fn is_true(value: &str) -> bool {
     ["true", "t", "1", "yes", "y", "on"].contains(&value.to_lowercase().as_str())
 }
 
+/// Whether a file has the comment with which Quorate's role marks a member's configuration and its unit.
+pub fn has_mark_of_role(text: &str) -> bool {
+    text.to_lowercase().contains("written by etcd.yml")
+}
+
 /// Whether a value is only text in a unit, a script and a file with variables, also without quotes.
 pub fn is_plain(value: &str) -> bool {
     value.chars().all(|c| c.is_alphanumeric() || "/:.,=_-+@[]".contains(c))

@@ -40,10 +40,11 @@ pub(super) fn client_url(setup: &Setup) -> Endpoint {
 
 /// Whether the roles of Quorate have set a member up.
 fn is_quorates(setup: &Setup) -> bool {
-    let has_mark = |text: &str| text.to_lowercase().contains("written by etcd.yml");
-    setup.configuration.as_ref().is_some_and(|it| has_mark(&it.text))
+    setup.configuration.as_ref().is_some_and(|it| quorate_settings::has_mark_of_role(&it.text))
         && match setup.launcher.runtime {
-            Runtime::Systemd => setup.launcher.files.iter().any(|it| has_mark(&it.text)),
+            Runtime::Systemd => {
+                setup.launcher.files.iter().any(|it| quorate_settings::has_mark_of_role(&it.text))
+            }
             Runtime::Docker | Runtime::Podman => true,
             Runtime::StaticPod | Runtime::StatefulSet | Runtime::Process => false,
         }

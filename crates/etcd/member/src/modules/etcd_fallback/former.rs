@@ -42,7 +42,7 @@ fn record(name: &str) -> String {
 
 /// A file as the role leaves it after the first start, so that a member without data founds no cluster.
 fn as_member(text: String) -> String {
-    if !text.contains("written by etcd.yml") {
+    if !quorate_settings::has_mark_of_role(&text) {
         return text;
     }
 
