@@ -154,11 +154,13 @@ impl Dialer for ThroughPods {
 
     fn dial<'a>(&'a self, to: &'a Address) -> BoxFuture<'a, io::Result<BoxStream>> {
         Box::pin(async move {
+            let began = std::time::Instant::now();
             match Box::pin(self.forward(to)).await {
                 Ok(stream) => Ok(stream),
                 Err(Error::Closed) => Err(io::ErrorKind::ConnectionRefused.into()),
                 Err(why @ (Error::Forbidden { .. } | Error::Failed(_))) if self.hosts.contains_key(to) => {
-                    let other = tokio::time::timeout(FOR_HELPER, self.otherwise.dial(to)).await;
+                    let left = FOR_CONNECTION.saturating_sub(began.elapsed() + FOR_CAUSE);
+                    let other = tokio::time::timeout(FOR_HELPER.min(left), self.otherwise.dial(to)).await;
                     other.ok().and_then(Result::ok).ok_or_else(|| io::Error::other(why))
                 }
                 Err(why) => Err(io::Error::other(why)),
@@ -171,3 +173,5 @@ impl Dialer for ThroughPods {
 pub(super) const FOR_CONNECTION: std::time::Duration = std::time::Duration::from_secs(12);
 /// Within that, the time for the other way.
 const FOR_HELPER: std::time::Duration = std::time::Duration::from_secs(4);
+/// The other way ends so much earlier, since the caller's own time limit would hide why the first one has failed.
+const FOR_CAUSE: std::time::Duration = std::time::Duration::from_millis(500);
