@@ -100,6 +100,8 @@ fn run(name: &str, command: &[String]) -> Result<(), libtest_mimic::Failed> {
     if name.starts_with("gate::") {
         // the gate has the same etcd on every machine: that of Debian's packages
         command.env("QUORATE_LAB_GATE", "1").env_remove("QUORATE_ETCD_RELEASES");
+        // so its worlds do not count for a release
+        command.env_remove("QUORATE_RIGHT_WORLDS");
     }
     let status = command.status().map_err(|error| format!("{}: {error}", path.display()))?;
     if status.success() { Ok(()) } else { Err(format!("tests/{script}: {status}").into()) }
