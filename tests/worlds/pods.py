@@ -148,6 +148,12 @@ def connect(site: Pods) -> None:
     must(site.lab.on(site.client, "systemd-run -u coredns -p Restart=always coredns -conf /etc/Corefile"))
 
 
+def wait_for_controllers(site: Pods) -> None:
+    """`for_pods` has changed two manifests. The kubelet may need minutes to start their pods again."""
+    running = "grep -las 'leader-elect=fals[e]' /proc/[0-9]*/cmdline | wc -l"
+    wait_for("the scheduler and the controllers", lambda: site.lab.on(site.client, f"[ $({running}) = 2 ]"), 300)
+
+
 def deploy(site: Site, shape: Shape) -> None:
     assert isinstance(site, Pods)
     site.shape, site.election_ms = shape, 2000
@@ -173,6 +179,7 @@ def deploy(site: Site, shape: Shape) -> None:
         site.add_volume(pod)
     site.commit()
     site.wait_for_rollout()
+    wait_for_controllers(site)
     heal = f"while sleep 5; do {KUBECTL} --kubeconfig /etc/kubernetes/admin.conf apply -f /root/git.json; done"
     must(site.lab.on(site.client, f"systemd-run -u heal sh -c '{heal}'"))
 

@@ -118,9 +118,6 @@ def allowed(site: Site, areas: set[str], more: list[str]) -> re.Pattern[str]:
         "files": "|".join(map(re.escape, site.files)),
     }
     patterns = [pattern.format(**values) for pattern in [*LIFE, *RECORDS, *(AREAS[area] for area in areas)]]
-    if site.world.has_pods:
-        # These use another etcd, and the set-up has just changed their manifests.
-        patterns.append("process kube-(scheduler|controller) .*")
     if site.world.has_pods and "process" in areas:
         # The scripts with which the containers of members start and stop.
         patterns.append(f"process (sh|etcdctl) of {CONTAINER} .*")
