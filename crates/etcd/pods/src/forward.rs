@@ -39,6 +39,12 @@ impl Set {
         let why = match tokio::time::timeout(limit, Box::pin(self.forward(&pod, port))).await {
             Ok(Err(Error::NotForwarded(said))) => format!("forwards no connection ({said})"),
             Ok(other) => return other,
+            Err(_) if self.api.is_behind_proxy => {
+                return Err(Error::Failed(format!(
+                    "its node {} does not answer, or the proxy to the API server is too slow; `kubectl get nodes` tells which",
+                    pod.node()
+                )));
+            }
             Err(_) => "does not answer".to_owned(),
         };
 
