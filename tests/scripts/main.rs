@@ -96,7 +96,8 @@ fn run(name: &str, command: &[String]) -> Result<(), libtest_mimic::Failed> {
     let [script, arguments @ ..] = command else { return Err("no script".into()) };
     let path = tests().join(script);
     let mut command = Command::new(&path);
-    command.args(arguments).env("QUORATE", env!("CARGO_BIN_EXE_quorate"));
+    let chosen = std::env::var_os("QUORATE").filter(|_| name.starts_with("soak::"));
+    command.args(arguments).env("QUORATE", chosen.unwrap_or(env!("CARGO_BIN_EXE_quorate").into()));
     if name.starts_with("gate::") {
         // the gate has the same etcd on every machine: that of Debian's packages
         command.env("QUORATE_LAB_GATE", "1").env_remove("QUORATE_ETCD_RELEASES");
