@@ -21,3 +21,6 @@
 - ansible.builtin.import_playbook: etcd-stale.yml
 
 - ansible.builtin.import_playbook: etcd-verify.yml
+
+- ansible.builtin.import_playbook: etcd-member-timers.yml
+  when: etcd_backup_on_members | default(false) is truthy

@@ -149,7 +149,7 @@ pub enum TimerFault {
     Failed { host: String, why: String },
     #[error("the backup timer on {0} is stopped")]
     Stopped(String),
-    #[error("{0} has no backup timer, although etcd_backup_on_members is set")]
+    #[error("there is no backup timer on {0}, although etcd_backup_on_members is set")]
     Missing(String),
     #[error("the backup timer on {0} differs from the inventory")]
     Differs(String),
@@ -191,6 +191,19 @@ impl TimerFault {
             ];
             faults.into_iter().flatten().next()
         };
-        timers.iter().filter_map(of_host).min()
+        let mut faults: Vec<Self> = timers.iter().filter_map(of_host).collect();
+        faults.sort();
+        faults.into_iter().reduce(Self::with_hosts_of)
+    }
+
+    /// With only one name, a reader would believe that the other members still save snapshots.
+    fn with_hosts_of(mut self, other: Self) -> Self {
+        if let (Self::Stopped(hosts), Self::Stopped(host))
+        | (Self::Missing(hosts), Self::Missing(host))
+        | (Self::Differs(hosts), Self::Differs(host)) = (&mut self, other)
+        {
+            *hosts = format!("{hosts}, {host}");
+        }
+        self
     }
 }
