@@ -21,7 +21,7 @@
   tasks:
     - name: Report that backup timers may be missing
       ansible.builtin.debug:
-        msg: a host that was installed again has no backup timer until the next `quorate sync`
+        msg: if a host was installed again, it has no backup timer until the next `quorate sync`
       vars:
         quorate_summary: true
       when: etcd_backup_on_members | default(false) is truthy and etcd_restore | default('') == etcd_cluster

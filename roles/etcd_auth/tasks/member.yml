@@ -1,5 +1,5 @@
 # etcdctl's user on the host of the member `etcd_auth_member`: the common name of its certificate.
-- name: Create or delete the user of etcdctl for {{ etcd_auth_member }}
+- name: Create or delete the user of etcdctl
   etcd_user:
     name: "{{ item }}"
     state: "{{ users.state }}"

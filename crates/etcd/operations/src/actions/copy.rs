@@ -45,8 +45,8 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let bare = args.bool("bare");
     if !bare && size % SECTOR != HASH {
         return Err(wrong(
-            "has no hash at its end: it is truncated, or a copy of member/snap/db (to restore such a copy: -e \
-             etcd_restore_bare=true)",
+            "has no hash at its end: it is truncated, or a copy of member/snap/db (to restore such a copy: --bare, \
+             or -e etcd_restore_bare=true for the playbook)",
         ));
     }
     if !bare && !opened.hash_matches {

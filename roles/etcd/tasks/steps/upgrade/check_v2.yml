@@ -43,8 +43,9 @@
     fail_msg: >-
       {{ inventory_hostname }}: the member has {{ 'requests' if etcd_v2_is_in_log else 'data' }} of the v2 API, which 3.6 cannot read: {{ etcd_v2_said }}. Nothing was changed.
       {{ 'The program of 3.6 is in place already, so this member would not survive a restart: first put that of 3.5 back.' if etcd_installed_release | default('') is match('3[.]6') else 'Keep the program of 3.5 in place.' }}
-      {{ 'On 3.4, each call of /health has written one. If a client uses the v2 API, delete' if etcd_v2_is_in_log else 'Delete' }} its keys through
-      that API, or migrate them to v3, as etcd's upgrade guide describes. The log forgets requests with its next snapshot:
+      {{ 'On 3.4, each call of /health has written one. If a client has ever used the v2 API, delete' if etcd_v2_is_in_log else 'Delete' }} its keys through
+      that API, or migrate them to v3, as etcd's upgrade guide describes. If that API is off, first turn it on with `enable-v2`;
+      a member then lists them at /v2/keys?recursive=true. The log forgets requests with its next snapshot:
       {{ 'run `quorate set snapshot-count=1 enable-v2=`, and then `quorate set snapshot-count=`' if etcd_keep | bool else
          'in etcd_extra_config, set `snapshot-count: 1` and remove `enable-v2`; run quorate sync; remove `snapshot-count` again, and run it once more' }}.
       Then run the same command again
