@@ -48,6 +48,7 @@ AREAS = {
     r"|/etc/(passwd|group|g?shadow)-?|/etc/(default|init\.d|rc.\.d)/\w*etcd(\.dpkg-new)?|/usr/(share|lib/systemd)/.*etcd.*"
     r"|/usr/sbin/policy-rc\.d",
     "transfer": rf"{{data}}/\.moving{BELOW}",
+    "scratch": "/var/tmp/etcd-scratch-.*",  # of a killed test; the operation `backup` demands that it goes
     "mark": r"{data}/member/\.identity",
     "members": "its members|/etc/prometheus/targets(/etcd.*)?",
     "logins": "its users|its roles",
@@ -89,6 +90,7 @@ OF_OPTIONS = {
     "--compact": "history",
     "--clear-alarm": "history",
     "--every": "lock timer",
+    "--test": "scratch",
     "--accept-data": "mark",
     "--with-data": "transfer",
     "apt-get": "programs",

@@ -34,6 +34,8 @@ from .common import (
 @operation(5)
 def backup(site: Site, operator: Operator) -> None:
     operator.request("backup" if site.world.has_pods else "backup --test")
+    left = [host for host in site.hosts if site.try_on(host, "ls -d /var/tmp/etcd-scratch-*").stdout]
+    expect(not left, f"the test of the snapshot has left its data on {left}")
     found = site.lab.shell(f"zgrep -l {site.recent_value(1)} {newest_snapshot(site)}")
     expect(found.stdout, "no snapshot has the last write")
     count = keys_in(site, Path(newest_snapshot(site)))
