@@ -10,7 +10,7 @@
   loop_control:
     loop_var: etcd_starting
   when:
-    - etcd_runner.is_unit and not etcd_adopted and not ansible_check_mode
+    - etcd_runner.is_unit and not etcd_adopted
     - etcd_corruption_checks | length > 0 and etcd_file.size < '512M' | human_to_bytes
 
 # Without waiting: the first of three would wait for the second forever.
