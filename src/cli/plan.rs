@@ -14,13 +14,13 @@ use super::common::{self, CommonArgs, Project};
 use super::error::CommandError;
 use super::status;
 use clap::Parser;
-use quorate_journal::forecast::{Forecast, Plan, PlanItem, PlannedCall};
+use quorate_journal::forecast::{ExpectedStatus, Forecast, Plan, PlanItem, PlannedCall};
 use quorate_looking::preview::Preview;
 use quorate_playbook::program::TagFilter;
 use quorate_report::record::{HostResult, RunRecord, TaskRecord};
 use quorate_report::{Event, Status, diff, display};
 use quorate_run::{Playbook, Runner};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use summary::{Planned, Summary};
@@ -132,7 +132,8 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
         (_, 0) => Detail::Folded(paths(&items)),
         _ => Detail::Full,
     };
-    let tasks = PlannedTasks::of(&record, &detail);
+    // the summary of a shipped playbook says what it leaves out of check mode
+    let tasks = PlannedTasks::of(&record, &detail, if is_shipped { &[] } else { &items });
     let failures = match &summary.failures[..] {
         all @ [_, ..] if is_shipped && args.shape.verbose == 0 => format!("\n{}\n", all.join("\n")),
         _ => failures(&record),
@@ -336,7 +337,16 @@ struct PlannedTasks<'a> {
 }
 
 impl<'a> PlannedTasks<'a> {
-    fn of(run: &'a RunRecord, detail: &Detail) -> Self {
+    /// A skipped task counts as unknown if it says why it cannot be predicted, or if it is unknown among `items`.
+    fn of(run: &'a RunRecord, detail: &Detail, items: &[(PlanItem, Vec<PlannedCall>)]) -> Self {
+        let unpredicted: HashSet<(&str, &str)> = items
+            .iter()
+            .filter(|(item, _)| item.outlook == ExpectedStatus::Unknown)
+            .map(|(item, _)| (item.title.as_str(), item.key.host.as_str()))
+            .collect();
+        let is_unpredicted =
+            |title: &str, host: &str| [host, "*"].iter().any(|host| unpredicted.contains(&(title, host)));
+
         let mut tasks = PlannedTasks::default();
         for (_, task) in run.plays.iter().flat_map(|play| &play.tasks) {
             let mut by_diff: indexmap::IndexMap<String, Vec<&Arc<str>>> = indexmap::IndexMap::new();
@@ -346,7 +356,9 @@ impl<'a> PlannedTasks<'a> {
                     Status::Changed => {
                         by_diff.entry(detail.show(task, host, &cell.diff)).or_default().push(host);
                     }
-                    Status::Skipped if !cell.message.is_empty() => unknown.push(host),
+                    Status::Skipped if !cell.message.is_empty() || is_unpredicted(&task.title, host) => {
+                        unknown.push(host);
+                    }
                     Status::Ok => tasks.unchanged += 1,
                     _ => {}
                 }
@@ -535,7 +547,7 @@ mod tests {
             plays: vec![PlayRecord { name: "p".into(), tasks: vec![(StepId(1), write), (StepId(2), start)] }],
             ..RunRecord::default()
         };
-        let tasks = PlannedTasks::of(&run, &Detail::Full);
+        let tasks = PlannedTasks::of(&run, &Detail::Full, &[]);
         assert_eq!(
             show(&run, &tasks.text(), &tasks, ""),
             "plan: p.yml · 0 hosts · nothing was changed\n\n  ~ Write  [template]  a b\n      -x\n      +y\n\nunknown until the run:\n  ? Start  [template]  a\n\n2 changes on 2 hosts; 1 result unchanged\n"

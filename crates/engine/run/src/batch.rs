@@ -1110,6 +1110,7 @@ async fn check_against_plan(
     if sets_check_mode
         || quorate_playbook::playbook::actions::runs_again(step.module())
         || plan.lets_run(&key)
+        || step.context.depends_on_check_mode
     {
         return None;
     }

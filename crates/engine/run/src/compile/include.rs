@@ -7,7 +7,7 @@ use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{
     InheritedKeyword, Keywords, LoadContext, NO_TASKS, RoleArguments, RoleFrom,
 };
-use quorate_playbook::program::{Program, Step, StepContext, flatten};
+use quorate_playbook::program::{Program, Step, StepContext, flatten, graph};
 use quorate_value::{Dict, Str, Value, str_of};
 use quorate_vars::{PlayVars, TaskScope, render, roles_in_context};
 use std::path::Path;
@@ -66,6 +66,9 @@ pub fn load(
     let step = include.step;
     let render_tags = compiler.tag_renderer(vars, host);
     let mut context = StepContext { is_nested: true, ..(*step.context).clone() };
+    for condition in &step.keywords.when {
+        graph::words(condition, &mut |word| context.depends_on_check_mode |= word == "ansible_check_mode");
+    }
     // included tasks inherit only `apply` and the variables of the include; these take precedence over facts
     if !step.task.vars.is_empty() {
         context.include_params.insert(0, step.task.vars.clone());
