@@ -387,7 +387,11 @@ def kubeadm(site: Site) -> None:
     }
     site.files |= {f"{site.layout.tls}/{name}.{ending}" for name in ("server", "peer") for ending in ("crt", "key")}
     # one controller manager and one scheduler are enough, and leave the processors to etcd
-    site.run(site.hosts[1:], "rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml")
+    site.run(
+        site.hosts[1:],
+        """rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml
+        while pidof kube-scheduler kube-controller-manager; do sleep 1; done""",
+    )
     share_certificate(site, "healthcheck-client")
 
 
