@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The commits of all releases.
-const RELEASES: [&str; 5] = ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663"];
+const RELEASES: [&str; 6] = ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663", "9a18719f"];
 
 fn names(root: &Path) -> BTreeSet<String> {
     let page = |name: &str| std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap();
