@@ -116,6 +116,8 @@ pub struct LoadContext {
     pub vars: Vec<Arc<Dict>>,
     /// Whether these are handlers.
     pub handlers: bool,
+    /// Whether a dynamic include within the role has led to these tasks.
+    pub is_included: bool,
     /// The `collections` that apply.
     pub collections: Vec<String>,
 }
@@ -950,6 +952,7 @@ impl Loader {
             parents,
             vars: inner_vars,
             handlers: false,
+            is_included: false,
             collections: collections_in_force,
         };
         let mut tasks = Vec::new();
@@ -1138,6 +1141,10 @@ impl Loader {
                 } else {
                     dirs.extend([role.join(part).join(via).join(part), role.join(part).join(via)]);
                 }
+            }
+            let is_role_of_task = around.parents.last().is_some_and(|role| role.from_task);
+            if let Some(via) = around.via.last().filter(|_| around.is_included && is_role_of_task) {
+                dirs.extend([role.join(via).join(part), role.join(via)]);
             }
             dirs.extend(usual);
             dirs.extend(

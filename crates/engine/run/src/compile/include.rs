@@ -110,6 +110,7 @@ pub fn load(
             .unwrap_or_default(),
         vars: vec![step.task.vars.clone(), vars.vars.clone()],
         handlers: context.handlers,
+        is_included: true,
         collections,
     };
     if step.module() == "include_tasks" {

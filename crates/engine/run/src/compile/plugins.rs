@@ -197,7 +197,8 @@ impl Search<'_> {
                 }
                 TaskEntry::Role(role) => {
                     let inner = outer.inside(&role.keywords);
-                    let around = LoadContext { role_dir: Some(role.role.path.clone()), ..around.clone() };
+                    let mut around = LoadContext { role_dir: Some(role.role.path.clone()), ..around.clone() };
+                    around.parents.push(role.clone());
                     self.entries(&role.tasks, &inner, &around, uses);
                     self.entries(&role.handlers, &inner.of_handlers(), &around, uses);
                 }
@@ -265,7 +266,12 @@ impl Search<'_> {
         let Some(loader) = self.includes.clone().filter(|_| self.followed.insert(task.span)) else { return };
         let text = |keys: &[&str]| keys.iter().find_map(|key| task.action.args.get(key)).map(str_of);
         let dir = source_of(task.span.file).and_then(|source| source.path.parent().map(PathBuf::from));
-        let around = LoadContext { dir: dir.unwrap_or_default(), via: task.via.clone(), ..around.clone() };
+        let around = LoadContext {
+            dir: dir.unwrap_or_default(),
+            via: task.via.clone(),
+            is_included: true,
+            ..around.clone()
+        };
         let entries = if let Some(role) = text(&["name", "role"]) {
             let from = RoleFrom { tasks: text(&["tasks_from"]), ..RoleFrom::default() };
             let (keywords, given) = (Keywords::default(), RoleArguments::default());
