@@ -8,6 +8,7 @@ use crate::endpoint::Endpoint;
 use crate::id::{ClusterId, MemberId};
 use crate::observation::{SOME_LEADER, StatusResponse, one_line};
 use crate::peer_http;
+use std::time::Duration;
 
 /// Asks the client port of a member. `None` if that does not serve metrics.
 pub(crate) async fn status(
@@ -30,6 +31,13 @@ pub async fn quota(endpoint: &Endpoint, access: &Access) -> Option<u64> {
 
 pub(crate) fn quota_in(metrics: &str) -> Option<u64> {
     parse(metrics, "", ClusterId::new(0), false)?.db_quota
+}
+
+/// When the process of a member has started, as the time since 1970 by the clock of its host.
+pub async fn start_time(endpoint: &Endpoint, access: &Access) -> Option<Duration> {
+    let metrics = String::from_utf8(peer_http::get(endpoint, access, "/metrics").await.ok()?.body).ok()?;
+    let seconds = metrics.lines().find_map(|line| line.strip_prefix("process_start_time_seconds "))?;
+    Duration::try_from_secs_f64(seconds.trim().parse().ok()?).ok()
 }
 
 /// The snapshots that a member sends to clients and to other members.

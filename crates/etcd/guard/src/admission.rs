@@ -190,14 +190,7 @@ impl Guard {
             pods::decide_for_all(self, request, pods).await?;
         }
 
-        // A refusal need not wait for the rest after the last step, but a permit needs an observation after it.
-        let decided = self.decide(request).await?;
-        let rest = self.cooldown(request.cluster.name());
-        if rest.is_zero() {
-            return Ok(decided);
-        }
-        tokio::time::sleep(rest).await;
-        self.decide(request).await
+        self.decide_after_probation(request).await
     }
 }
 

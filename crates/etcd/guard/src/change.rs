@@ -7,6 +7,7 @@
 //! it makes the observation that decides. A timeout of a step does not mean that it failed: the module observes the
 //! cluster again to find out.
 
+use super::probation::Probation;
 use super::{ClusterLock, Guard, GuardRequest, GuardState};
 use quorate_etcd::guard::GrantNote;
 use quorate_etcd::{Claim, ClusterChange, Observation};
@@ -32,9 +33,10 @@ pub struct PermittedChange {
 impl Drop for PermittedChange {
     fn drop(&mut self) {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).retain(|claim| *claim != self.claim);
-        let mut state = self.cluster_lock.state();
-        state.holder = None;
-        state.last_release = Some(Instant::now());
+        self.cluster_lock.state().holder = None;
+        if let Some(host) = &self.claim.host {
+            self.cluster_lock.begin_probation(host, Probation::from_now());
+        }
     }
 }
 

@@ -21,6 +21,7 @@ mod identity;
 pub mod lease;
 mod paths;
 mod pods;
+mod probation;
 mod question;
 mod recognise;
 mod request;
@@ -63,8 +64,6 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two observations of a cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Time between the return of a member and the next step: etcd counts a member as connected only after 5 s.
-const COOLDOWN: Duration = Duration::from_secs(5);
 /// After waiting for this time, the run prints a warning.
 const WARN_AFTER: Duration = Duration::from_secs(3);
 
@@ -117,8 +116,8 @@ struct State {
     touched: HashMap<String, bool>,
     /// The step that holds the lock of the cluster, for messages.
     holder: Option<String>,
-    /// Time when the lock was last released.
-    last_release: Option<Instant>,
+    /// The hosts whose members have not been seen to keep running since their last step.
+    probations: HashMap<String, probation::Probation>,
     /// The last observation. It shows since when a member has not answered.
     seen: Option<Observation>,
 }
@@ -157,12 +156,6 @@ impl Guard {
         }
         // boxed because every task calls this function, but few need the large future
         Box::pin(self.admit(&EtcdCall { action: call, memory: &self.memory }, detected)).await
-    }
-
-    /// The time until the next member of a cluster may stop.
-    pub fn cooldown(&self, cluster: &str) -> Duration {
-        let released = self.cluster_lock(cluster).state().last_release;
-        released.map_or(Duration::ZERO, |at| COOLDOWN.saturating_sub(at.elapsed()))
     }
 
     fn cluster_lock(&self, cluster: &str) -> Arc<ClusterLock> {
@@ -297,7 +290,6 @@ impl Guard {
         let watch = StoppedMember {
             presence: afterwards.presence(&request.reach, &request.host).await,
             held_lock,
-            healthy_since: None,
             shared: self.shared.clone(),
             memory: self.memory.clone(),
             claim,
@@ -325,6 +317,10 @@ impl ClusterLock {
 
     fn touch(&self, host: &str, comes_back: bool) {
         self.state().touched.insert(host.to_owned(), comes_back);
+    }
+
+    fn begin_probation(&self, host: &str, probation: probation::Probation) {
+        self.state().probations.insert(host.to_owned(), probation);
     }
 
     fn poison(&self, what: String) {

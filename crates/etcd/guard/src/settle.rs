@@ -6,6 +6,7 @@
 //! **Invariant:** if a permit is dropped without this check, no further step on its cluster is allowed, because the
 //! effect of the step is unknown.
 
+use super::probation::Probation;
 use super::recognise::DetectedEffect;
 use super::shell::DetectedAction;
 use super::{ClusterLock, GuardState, POLL_INTERVAL, record};
@@ -95,8 +96,6 @@ pub(super) struct StoppedMember {
     /// What starts the member again.
     pub(super) runtime: Runtime,
     pub(super) afterwards: SettleCondition,
-    /// When it was first seen healthy after the step.
-    pub(super) healthy_since: Option<Instant>,
     /// A connection from before the step.
     pub(super) presence: Option<IdleConnection>,
 }
@@ -121,10 +120,7 @@ struct NotHealthy {
 impl StoppedMember {
     fn release(self) {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).retain(|claim| *claim != self.claim);
-        let mut state = self.cluster_lock.state();
-        state.holder = None;
-        state.last_release = Some(self.healthy_since.unwrap_or_else(Instant::now));
-        drop(state);
+        self.cluster_lock.state().holder = None;
     }
 
     async fn look(&mut self) -> Observation {
@@ -204,7 +200,9 @@ impl StoppedMember {
         match wait.until_settled(None, &self.reach, &expected, timing.poll, progress).await {
             Ok(seen) => {
                 self.cluster_lock.state().seen = Some(seen);
-                self.healthy_since = healthy_since;
+                let since = healthy_since.unwrap_or_else(Instant::now);
+                let probation = Probation::of_process(&self.reach, &self.host, since).await;
+                self.cluster_lock.begin_probation(&self.host, probation);
                 Ok(())
             }
             Err(missing) => Err(NotHealthy { missing, waited: began.elapsed() }),
@@ -246,6 +244,9 @@ impl Permit {
         let call = &EtcdCall { action: call, memory: &watch.memory.clone() };
         let failed = outcome.is_err() || truthy(&outcome, "failed");
         let nothing_done = !failed && (truthy(&outcome, "skipped") || !truthy(&outcome, "changed"));
+        if !nothing_done {
+            watch.cluster_lock.begin_probation(&watch.host, Probation::from_now());
+        }
         let trouble = if nothing_done { None } else { watch.wait_for_effect(call, failed).await };
         let watch = self.watch.take().expect("it was there a moment ago");
         if let Some(trouble) = &trouble {
