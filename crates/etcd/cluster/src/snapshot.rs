@@ -174,7 +174,10 @@ pub async fn agreement(members: &[&MemberClient], enough: usize) -> Agreement {
 /// Whether two members have the same data up to a revision that both have; `None` if they cannot be compared.
 async fn same_data(a: &MemberClient, b: &MemberClient) -> Option<bool> {
     let statuses = async || futures::future::try_join(a.status(), b.status()).await.ok();
-    let hashes = async |revision| futures::future::try_join(a.hash_kv(revision), b.hash_kv(revision)).await;
+    // A member applies no write while it computes a hash, so they take turns.
+    let hashes =
+        async |revision| Ok::<_, EtcdError>((a.hash_kv(revision).await?, b.hash_kv(revision).await?));
+
     // a compaction between the two answers changes the history, and so the hashes
     for _ in 0..3 {
         let (of_a, of_b) = statuses().await?;
