@@ -15,11 +15,13 @@
 
     - name: Check whether etcd and etcdctl are installed
       ansible.builtin.stat:
-        path: "{{ etcd_top }}/usr/bin/{{ item }}"
+        path: "{{ item }}"
         get_checksum: false
         get_mime: false
         get_attributes: false
-      loop: [etcd, etcdctl]
+      loop: "{{ etcd_packaged_programs | difference(etcd_seen.programs | default({}, true) | list) if etcd_program in etcd_packaged_programs else [] }}"
+      vars:
+        etcd_packaged_programs: ["{{ etcd_top }}/usr/bin/etcd", "{{ etcd_top }}/usr/bin/etcdctl"]
       register: etcd_programs
 
     - name: Install etcd

@@ -37,7 +37,12 @@ struct AuthStatusResponse {
 impl MemberClient {
     /// Returns whether authentication is on. Works with and without a login, on every release.
     pub async fn auth_status(&self) -> Result<AuthState, EtcdError> {
-        match self.ask_auth_status().await {
+        self.auth_status_with(None).await
+    }
+
+    /// The same, with one request less if the member's `version` is known.
+    pub async fn auth_status_with(&self, version: Option<&str>) -> Result<AuthState, EtcdError> {
+        match self.ask_auth_status(version).await {
             // the request was refused because of missing permissions, so authentication is on
             Err(EtcdError::Says {
                 answer:
@@ -49,8 +54,12 @@ impl MemberClient {
 
     /// `AuthStatus` goes through the log, and a member of 3.4 crashes at that entry, also at each later start. So it is
     /// sent only to releases that cannot be in one cluster with 3.4.
-    async fn ask_auth_status(&self) -> Result<AuthState, EtcdError> {
-        if Release::parse(&self.status().await?.version).is_none_or(|release| release.minor < 6) {
+    async fn ask_auth_status(&self, version: Option<&str>) -> Result<AuthState, EtcdError> {
+        let release = match version {
+            Some(version) => Release::parse(version),
+            None => Release::parse(&self.status().await?.version),
+        };
+        if release.is_none_or(|release| release.minor < 6) {
             return self.auth_status_by_login().await;
         }
         Ok(if self.query_auth_status().await? { AuthState::Enabled } else { AuthState::Disabled })

@@ -189,8 +189,18 @@ async fn voter(reach: &ClusterConnections, seen: &Observation) -> Option<MemberC
     reach.any_voter(seen).await.ok()
 }
 
-async fn auth_state(client: &MemberClient) -> Option<AuthFacts> {
-    let (state, users) = tokio::join!(Box::pin(client.auth_status()), Box::pin(client.users()));
+/// The release that the member behind a connection has reported.
+fn version_of<'a>(
+    client: &MemberClient,
+    reach: &ClusterConnections,
+    seen: &'a Observation,
+) -> Option<&'a str> {
+    let member = seen.voters().find(|it| reach.spec.client_url(it).as_ref() == Some(client.endpoint()))?;
+    Some(&member.status.as_ref()?.version)
+}
+
+async fn auth_state(client: &MemberClient, version: Option<&str>) -> Option<AuthFacts> {
+    let (state, users) = tokio::join!(Box::pin(client.auth_status_with(version)), Box::pin(client.users()));
     Some(AuthFacts { enabled: state.ok()? == AuthState::Enabled, users: users.ok(), ..AuthFacts::default() })
 }
 
@@ -223,7 +233,7 @@ impl Inspected {
                     clients.keys.insert(prefix, found);
                 }
             }
-            clients.auth = auth_state(&client).await;
+            clients.auth = auth_state(&client, version_of(&client, reach, seen)).await;
             let has_tls = self.instances.iter().any(|(it, _)| it.has_tls);
             if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled && has_tls) {
                 auth.takes_certificates = takes_certificates(&client, &reach.access).await;

@@ -213,7 +213,7 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
         (super::voter(&session.reach, &seen).await.filter(|_| required), seen.commits().then_some(seen))
     };
     let has_auth = match &client {
-        Some(client) => auth_state(client).await.is_some_and(|auth| auth.enabled),
+        Some(client) => auth_state(client, None).await.is_some_and(|auth| auth.enabled),
         None => false,
     };
     let deleted =
@@ -271,7 +271,7 @@ pub(super) async fn login(session: &mut EtcdSession<'_>) -> Result<Vec<String>, 
     let ((app, _), options) = (named(session)?, inventories(&EtcdContext::of(session.call)));
     let (operator, seen) = session.any_voter().await?;
     let (name, shown) = (&app.name, relative(&app.folder));
-    let has_auth = auth_state(&operator).await.is_some_and(|auth| auth.enabled);
+    let has_auth = auth_state(&operator, None).await.is_some_and(|auth| auth.enabled);
     let unlimited = format!(
         "WARNING: authentication is off, so {name} can read and write all keys. To end that, set `etcd_auth: true`, and run \
          quorate sync{options}"

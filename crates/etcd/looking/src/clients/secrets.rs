@@ -208,5 +208,5 @@ async fn may_have_auth(context: &EtcdContext, host: &str) -> bool {
     let mut reach = ClusterConnections::new(context, &cluster, None);
     let seen = reach.observe().await;
     let Some(client) = voter(&reach, &seen).await else { return true };
-    auth_state(&client).await.is_none_or(|auth| auth.enabled)
+    auth_state(&client, None).await.is_none_or(|auth| auth.enabled)
 }

@@ -175,8 +175,11 @@ pub async fn set_pause(client: &MemberClient, prefix: &str, pause: bool) -> Resu
 /// The Patronis that have a key with a lease, in any namespace. In a large store, only the usual ones are searched.
 pub async fn live(client: &MemberClient) -> Result<Vec<Unlisted>, EtcdError> {
     // all keys that begin with `/`, except those of Kubernetes; `0` is the next character
-    let mut names = client.key_names(b"/", b"/registry/", MAX_KEYS).await?;
-    names.extend(client.key_names(b"/registry0", b"0", MAX_KEYS).await?);
+    let (mut names, after) = tokio::try_join!(
+        Box::pin(client.key_names(b"/", b"/registry/", MAX_KEYS)),
+        Box::pin(client.key_names(b"/registry0", b"0", MAX_KEYS))
+    )?;
+    names.extend(after);
     if names.len() >= MAX_KEYS.into() {
         for it in NAMESPACES {
             names.extend(
