@@ -28,17 +28,17 @@ const FIRST_TRY: Duration = Duration::from_millis(700);
 pub struct Connections(Vec<(Endpoint, Answer)>);
 
 struct Answer {
-    /// The members to which this one is connected.
-    peers: Vec<MemberId>,
+    /// The members to which this one is connected. An only member lacks that metric.
+    peers: Option<Vec<MemberId>>,
     quota: Option<u64>,
 }
 
 impl Connections {
     /// Asks the members that are not in the `memory`. That can be done beside their observation.
     pub async fn read(spec: &ClusterSpec, access: &Access, memory: Option<&Memory>) -> Self {
-        let urls = spec.members.iter().map(|member| &member.client).filter(|_| spec.members.len() >= 3);
+        let urls = spec.members.iter().map(|member| &member.client);
         let answer = async |url: &Endpoint| match memory.and_then(|it| it.recall_peers(url)) {
-            Some(earlier) => Some((url.clone(), Answer { peers: earlier?, quota: None })),
+            Some(earlier) => Some((url.clone(), Answer { peers: earlier, quota: None })),
             None => Some((url.clone(), query(url, access, memory, FIRST_TRY).await.into_seen()?)),
         };
         Self(join_all(urls.map(answer)).await.into_iter().flatten().collect())
@@ -55,7 +55,8 @@ impl Connections {
         healthy().all(|voter| {
             let answer = self.0.iter().find(|(url, _)| spec.client_url(voter).as_ref() == Some(url));
             let mut others = healthy().filter(|other| other.id != voter.id).filter_map(|other| other.id);
-            answer.is_some_and(|(_, answer)| others.all(|id| answer.peers.contains(&id)))
+            let peers = answer.and_then(|(_, answer)| answer.peers.as_ref());
+            peers.is_some_and(|peers| others.all(|id| peers.contains(&id)))
         })
     }
 }
@@ -63,13 +64,13 @@ impl Connections {
 /// A member that has answered is not asked again.
 async fn query(url: &Endpoint, access: &Access, memory: Option<&Memory>, limit: Duration) -> Reading<Answer> {
     if let Some(earlier) = memory.and_then(|it| it.recall_peers(url)).flatten() {
-        return Reading::Seen(Answer { peers: earlier, quota: None });
+        return Reading::Seen(Answer { peers: Some(earlier), quota: None });
     }
 
     let answer = tokio::time::timeout(limit, ask(url, access))
         .await
         .unwrap_or_else(|_| Reading::unfinished("its metrics did not come in time"));
-    memory.inspect(|it| it.note_peers(url, answer.seen().map(|answer| answer.peers.clone())));
+    memory.inspect(|it| it.note_peers(url, answer.seen().and_then(|answer| answer.peers.clone())));
     answer
 }
 
@@ -87,8 +88,7 @@ async fn ask(url: &Endpoint, access: &Access) -> Reading<Answer> {
         Err(error) => Reading::unavailable(error.to_string()),
         Ok((answer, _connection)) => {
             let text = String::from_utf8_lossy(&answer.body);
-            connected(&text)
-                .map_or(Reading::Absent, |peers| Reading::Seen(Answer { peers, quota: quota_in(&text) }))
+            Reading::Seen(Answer { peers: connected(&text), quota: quota_in(&text) })
         }
     }
 }
@@ -103,12 +103,12 @@ pub async fn add_cuts(seen: &mut Observation, spec: &ClusterSpec, access: &Acces
         return;
     }
     let query = async |member: &&SeenMember| {
-        Some((
-            member.id?,
-            query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status)
-                .await
-                .map(|answer| answer.peers),
-        ))
+        let peers = match query(&spec.client_url(member)?, access, memory, 2 * access.deadlines.status).await
+        {
+            Reading::Seen(Answer { peers: None, .. }) => Reading::Absent,
+            other => other.map(|answer| answer.peers.unwrap_or_default()),
+        };
+        Some((member.id?, peers))
     };
     let readings: Vec<_> = join_all(healthy.iter().map(query)).await.into_iter().flatten().collect();
     seen.unknown_links = unknown_links(&readings, seen.leader);
@@ -203,7 +203,7 @@ mod tests {
         let url = format!("http://{}", mute.local_addr().unwrap()).parse().unwrap();
         let late = query(&url, &Access::direct(None), None, Duration::from_millis(50))
             .await
-            .map(|answer| answer.peers);
+            .map(|answer| answer.peers.unwrap_or_default());
 
         let [leader, one, other] = [1, 2, 3].map(MemberId::new);
         let unknown = |of_one, of_other| {
