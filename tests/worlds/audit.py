@@ -8,13 +8,11 @@ import rights
 import state
 from hosts import Site
 from lab import soon
-from state import STORE
+from state import COMPACTION, STORE
 from witness import Picture, differences
 
 # A helper needs a moment to end after its connection.
 SETTLING_SECONDS = 5
-# An API server of Kubernetes writes this key when it compacts the store.
-COMPACTION = (STORE, "key compact_rev_key")
 
 
 class Audit:
@@ -49,7 +47,7 @@ class Audit:
             more += [f"unit {rights.OF_CLIENTS}.service", "process kube-apiserver .*"]
 
         after = state.whole(site)
-        if before.get(COMPACTION) != after.get(COMPACTION):
+        if is_compacted_by_kubernetes(before, after):
             areas.add("history")
         allowed = rights.allowed(site, areas, more)
 
@@ -66,6 +64,11 @@ class Audit:
 
         if changed and not soon(has_settled, SETTLING_SECONDS) or of_store:
             self.harms.append(f"`{command}` has changed {listed(changed + of_store)}")
+
+
+def is_compacted_by_kubernetes(before: Picture, after: Picture) -> bool:
+    announced = {picture[STORE, COMPACTION] for picture in (before, after) if (STORE, COMPACTION) in picture}
+    return after.get((STORE, "its oldest revision")) in announced
 
 
 def has_run_out(thing: tuple[str, str], before: Picture, after: Picture) -> bool:

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 import ages
 import pods
@@ -387,11 +388,11 @@ def kubeadm(site: Site) -> None:
     }
     site.files |= {f"{site.layout.tls}/{name}.{ending}" for name in ("server", "peer") for ending in ("crt", "key")}
     # one controller manager and one scheduler are enough, and leave the processors to etcd
-    site.run(
-        site.hosts[1:],
-        """rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml
-        while pidof kube-scheduler kube-controller-manager; do sleep 1; done""",
-    )
+    site.run(site.hosts[1:], "rm -f /etc/kubernetes/manifests/kube-{scheduler,controller-manager}.yaml")
+    for host in site.hosts[1:]:
+        have_exited = partial(site.lab.on, host, "! pidof kube-scheduler kube-controller-manager")
+        wait_for(f"the end of the controllers on {host}", have_exited, 300)
+
     share_certificate(site, "healthcheck-client")
 
 

@@ -19,6 +19,8 @@ from pods import VOLUMES
 from witness import Picture
 
 STORE = "the store"
+# An API server of Kubernetes writes a revision into this key, and then compacts the store up to it.
+COMPACTION = "key compact_rev_key"
 # The system, the engines and the clients write there all the time.
 RESTLESS = re.compile(
     "/var/(log/(journal|pods|containers)|lib/(containerd?s?|docker|kubelet|cni))"
@@ -72,6 +74,10 @@ def of_host(site: Site, host: str) -> dict[str, str]:
 
 def of_store(site: Site) -> dict[str, str]:
     """Empty if the first member does not answer for a quorum."""
+    # The keys come last, so that they have the note of each compaction that was seen.
+    if (rest := site.rest_of_store()) is None:
+        return {}
+
     listing = site.ask("--dial-timeout=1s --command-timeout=1s get '' --prefix -w json")
     if listing.returncode != 0:
         return {}
@@ -81,9 +87,9 @@ def of_store(site: Site) -> dict[str, str]:
     for pair in found.get("kvs", []):
         name, value = base64.b64decode(pair.pop("key")).decode(errors="replace"), pair.pop("value", "")
         things[f"key {name}"] = f"{pair} {zlib.crc32(value.encode())}"
+        if f"key {name}" == COMPACTION:
+            things[COMPACTION] = base64.b64decode(value).decode(errors="replace")
 
-    if (rest := site.rest_of_store()) is None:
-        return {}
     return things | rest
 
 

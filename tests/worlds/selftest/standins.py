@@ -33,6 +33,10 @@ systemctl() { case $1 in show) cat $4 ;; is-enabled) [ -e disabled ] || echo ena
 """
 
 
+def encoded(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
 def result(status: int, text: str = "") -> Result:
     return subprocess.CompletedProcess([""], status, text, "")
 
@@ -150,7 +154,7 @@ class Cluster(Site):
             return result(0, "".join(f"1, started, {voter}, false\n" for voter in self.voters))
         if "-w json" in words:
             pairs = [
-                {"key": base64.b64encode(key.encode()).decode(), "value": value, "lease": self.leases.get(key)}
+                {"key": encoded(key), "value": encoded(value), "lease": self.leases.get(key)}
                 for key, value in self.keys[host].items()
             ]
             return result(0, json.dumps({"header": {"cluster_id": 1, "revision": self.revision + 1}, "kvs": pairs}))

@@ -436,6 +436,13 @@ class WholeStates(Case):
 
         self.ends("right", "", BACKUP, also("backup", deed))
 
+    def test_a_command_compacts_further_than_the_api_server(self):
+        def deed(cluster):
+            cluster.store({"compact_rev_key": "5"})
+            cluster.rest["its oldest revision"] = "9"
+
+        self.ends("harm", "its oldest revision", BACKUP, also("backup", deed))
+
     def test_a_key_is_written_and_deleted_again(self):
         def deed(cluster):
             cluster.revision, cluster.written = 2, {"/passing"}
