@@ -11,7 +11,8 @@ use std::path::Path;
 use std::process::Command;
 
 /// The commits of all releases.
-const RELEASES: [&str; 6] = ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663", "9a18719f"];
+const RELEASES: [&str; 7] =
+    ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663", "9a18719f", "6670978d"];
 
 fn names(root: &Path) -> BTreeSet<String> {
     let page = |name: &str| std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap();
