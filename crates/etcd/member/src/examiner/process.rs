@@ -6,6 +6,7 @@ use quorate_host::{Reading, Unread};
 use quorate_module::Ctx;
 use quorate_system::process::Output;
 use quorate_system::sandbox::Identity;
+use rustix::time::{ClockId, clock_gettime};
 use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -172,8 +173,9 @@ impl Process {
 
     /// The same to a hundredth of a second.
     pub(super) fn started_exactly(self) -> Option<f64> {
-        let uptime: f64 = text("/proc/uptime").split(' ').next()?.parse().ok()?;
-        Some(now() - uptime + self.ticks()? as f64 / 100.0)
+        // In a guest of LXC, `/proc/uptime` begins with the guest, while the ticks of a process begin with the machine.
+        let uptime = Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?;
+        Some(now() - uptime.as_secs_f64() + self.ticks()? as f64 / 100.0)
     }
 }
 
