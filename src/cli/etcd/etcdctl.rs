@@ -16,6 +16,7 @@ use call::Call;
 use clap::Parser;
 use quorate_connect::Channel;
 use quorate_looking::context::cluster::{self, EtcdContext};
+use quorate_looking::reach::{ClusterConnections, Fallback};
 use quorate_report::display;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Read as _};
@@ -33,7 +34,7 @@ const PIECE: usize = 64 << 10;
 #[command(
     name = "quorate etcdctl",
     disable_version_flag = true,
-    after_help = "etcdctl runs on the first host of the cluster that answers; -l chooses another host or cluster. File names in ARGS are those of that host. --user is the login for etcd, -u the one for the host.\n\nExamples:\n  quorate etcdctl member list\n  quorate etcdctl get --prefix /app/ -w json | jq .count\n  quorate etcdctl put /app/config <config.yml\n  quorate etcdctl watch --prefix /app/\n  quorate etcdctl -l 10.0.0.12 endpoint status"
+    after_help = "etcdctl runs on the first host of the cluster whose member serves; -l chooses another host or cluster. File names in ARGS are those of that host. --user is the login for etcd, -u the one for the host.\n\nExamples:\n  quorate etcdctl member list\n  quorate etcdctl get --prefix /app/ -w json | jq .count\n  quorate etcdctl put /app/config <config.yml\n  quorate etcdctl watch --prefix /app/\n  quorate etcdctl -l 10.0.0.12 endpoint status"
 )]
 struct Args {
     /// Command and options for etcdctl; `quorate etcdctl help` lists them
@@ -131,7 +132,7 @@ fn etcdctl(mut shape: CommonArgs, words: &[String]) -> Result<u8, CommandError> 
     code
 }
 
-/// Starts etcdctl on the first host that can be reached. Hosts of other clusters than the first host's are not tried.
+/// Starts etcdctl on the first host that can be reached, if possible one whose member serves. Hosts of other clusters than the first host's are not tried.
 async fn start(project: &Project, context: &EtcdContext, call: &Call) -> Result<Channel, CommandError> {
     let mut hosts: Vec<String> = {
         let inventory = project.shared.inventory();
@@ -151,6 +152,8 @@ async fn start(project: &Project, context: &EtcdContext, call: &Call) -> Result<
         let name = cluster.unwrap_or_default();
         display::err(&format!("note: this is cluster {name}; -l HOST chooses another one of the inventory"));
     }
+    Box::pin(serving_first(context, &mut hosts)).await;
+
     let mut reasons = Vec::new();
     for host in &hosts {
         let scope = context.scope(host);
@@ -175,6 +178,18 @@ async fn start(project: &Project, context: &EtcdContext, call: &Call) -> Result<
         status::UNREACHABLE,
         format!("no host can be reached:\n  {}", reasons.join("\n  ")),
     ))
+}
+
+/// Moves the hosts of healthy voters to the front. Another host may be purged, or not be set up yet.
+async fn serving_first(context: &EtcdContext, hosts: &mut [String]) {
+    let [first, _, ..] = &*hosts else { return };
+    let Some(cluster) = cluster::Cluster::of(context, first) else { return };
+
+    let seen = ClusterConnections::new(context, &cluster, None).or(Fallback::Hosts).observe().await;
+    let serves = |host: &String| {
+        seen.voters().any(|it| it.host.as_ref() == Some(host) && it.serves(cluster.policy.max_lag))
+    };
+    hosts.sort_by_key(|host| !serves(host));
 }
 
 /// etcdctl's variables for an imported member: its endpoint, the first certificate on its host, and a login.
