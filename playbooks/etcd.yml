@@ -18,6 +18,15 @@
   roles:
     - etcd
   post_tasks:
+    - name: Give a member that has joined its backup timer
+      ansible.builtin.include_role:
+        name: etcd_backup
+        tasks_from: members
+        apply:
+          tags: always
+      when: etcd_backup_on_members | default(false) is truthy and etcd_joining
+      tags: etcd_launch
+
     - name: Record that the cluster begins a new life
       etcd_plan:
         request: begin

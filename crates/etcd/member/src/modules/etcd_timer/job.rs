@@ -132,7 +132,10 @@ impl<'a> Run<'a> {
         let (now, plain) = (period(Timestamp::now()), work.join("snapshot"));
         let Catalogue { entries: known, owner: Owner { identity, .. }, .. } = self.catalogue();
         let download = |member: Member<'_>| -> io::Result<Option<(Timestamp, Facts)>> {
-            let mut facts = member.status()?;
+            let Some(mut facts) = member.status()? else {
+                log("the member is a learner, so this host saves no snapshot");
+                return Ok(None);
+            };
             let seen = Sighting::now(Event::Seen, facts.cluster.clone(), facts.revision);
             if let Some(Sighting { id, revision, .. }) =
                 identity.expected_instead_of(&seen).filter(|_| !facts.no_quorum)

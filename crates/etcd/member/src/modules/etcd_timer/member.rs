@@ -55,17 +55,22 @@ pub(super) struct Member<'a> {
 }
 
 impl Member<'_> {
-    /// The facts that a snapshot of this moment would have, as far as they are known without one.
-    pub(super) fn status(&self) -> io::Result<Facts> {
+    /// The facts that a snapshot of this moment would have, as far as they are known without one. `None` for a learner, which
+    /// gives no snapshot: etcdctl would ask it for ever.
+    pub(super) fn status(&self) -> io::Result<Option<Facts>> {
         let answer: serde_json::Value =
             serde_json::from_slice(&self.etcdctl(&["endpoint", "status", "-w", "json"])?)?;
         let status = &answer[0]["Status"];
+        if status["isLearner"].as_bool() == Some(true) {
+            return Ok(None);
+        }
+
         let [cluster, member] =
             ["cluster_id", "member_id"].map(|name| status["header"][name].as_u64().unwrap_or(0));
         let mut alarms =
             status["errors"].as_array().into_iter().flatten().filter_map(serde_json::Value::as_str);
         let is_accused = alarms.any(|alarm| alarm.contains("CORRUPT") && alarm.contains(&member.to_string()));
-        Ok(Facts {
+        Ok(Some(Facts {
             cluster: format!("{cluster:x}"),
             member: format!("{member:x}"),
             version: status["version"].as_str().unwrap_or_default().to_owned(),
@@ -74,7 +79,7 @@ impl Member<'_> {
             damage: is_accused.then(|| "the alarm CORRUPT names this member".to_owned()),
             no_quorum: status["leader"].as_u64().unwrap_or(0) == 0,
             ..Facts::default()
-        })
+        }))
     }
 
     /// Waits until the member has all confirmed writes, and returns whether it has.
