@@ -7,6 +7,8 @@
 #   etcd_cert_replaces   true: the run is there to replace certificates (roles/etcd_cert)
 - when: etcd_tls | bool and not etcd_keep | bool
   block:
+    - ansible.builtin.import_tasks: owner.yml
+
     - when: etcd_foreign
       block:
         - name: Create the certificate directories of a member that Quorate did not set up
@@ -41,13 +43,12 @@
         label: "{{ item.dest }}"
       register: etcd_copied
 
-    - name: Create /etc/etcd on admin hosts
-      ansible.builtin.file:
-        path: /etc/etcd
-        state: directory
-        mode: "0755"
-      loop: "{{ etcd_own_admins }}"
-      delegate_to: "{{ item }}"
+    - name: Check the admin hosts
+      ansible.builtin.include_tasks:
+        file: admins.yml
+        apply:
+          tags: always
+      when: etcd_own_admins != []
 
     - name: Copy keys and certificates to admin hosts
       ansible.builtin.copy:
@@ -56,7 +57,7 @@
         owner: root
         group: root
         mode: "{{ item.1.mode }}"
-      loop: "{{ etcd_own_admins | product(files) | list }}"
+      loop: "{{ etcd_do.admin_files.hosts | product(files) | list }}"
       loop_control:
         label: "{{ item.1.dest }}"
       vars:

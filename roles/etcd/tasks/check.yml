@@ -17,6 +17,9 @@
   check_mode: false
   when: etcd_do.check.asks_neighbours
 
+- ansible.builtin.import_tasks: owner.yml
+  when: etcd_do.check.builds and not etcd_purges_host
+
 - ansible.builtin.import_tasks: urls.yml
   when: etcd_do.check.keeps_urls
 

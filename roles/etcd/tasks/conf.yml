@@ -11,7 +11,7 @@
 - name: Read the configuration of another member, for a host that has none yet
   etcd_facts:
     data: "{{ etcd_data }}"
-    files: [/etc/etcd/etcd.conf]
+    files: [/etc/etcd/etcd.conf, /etc/etcd/quorate.json]
   loop: "{{ etcd_configuration_models }}"
   delegate_to: "{{ item }}"
   register: etcd_conf_models
@@ -75,6 +75,16 @@
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
   when: not etcd_adopted and etcd_conf_text | trim != etcd_noted | trim
+
+# Before the configuration, from which these marks are taken if the member is of an earlier release, or is taken over.
+- name: Write what the member has to remember
+  ansible.builtin.copy:
+    content: "{{ etcd_marks | to_nice_json }}\n"
+    dest: "{{ etcd_top }}/etc/etcd/quorate.json"
+    owner: "{{ etcd_admin.owner }}"
+    group: "{{ etcd_group }}"
+    mode: "0644"
+  when: not etcd_adopted
 
 - name: Write etcd.conf
   ansible.builtin.template:

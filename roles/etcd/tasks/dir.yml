@@ -1,3 +1,5 @@
+- ansible.builtin.import_tasks: owner.yml
+
 # In a separate task, since `file` would create the parent with the owner and mode of the data directory. A parent that exists
 # keeps its mode; a new one is open to etcd's user, whatever the umask is.
 - name: Look for the parent of the data directory

@@ -1,5 +1,7 @@
 # The unit is written before the package is installed: Debian's package starts a one-member cluster immediately, while this unit
 # does not start without a configuration. So no unit has to be masked, and a package upgrade does not replace this one.
+- ansible.builtin.import_tasks: owner.yml
+
 - when: etcd_runner.has_programs
   block:
     - ansible.builtin.import_tasks: download.yml

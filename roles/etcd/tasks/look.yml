@@ -24,7 +24,7 @@
       like_most: "{{ etcd_process.like_most }}"
     data: "{{ etcd_data }}"
     programs: "{{ etcd_program_paths + [etcd_top ~ '/usr/bin/etcdctl', '/usr/sbin/needrestart'] }}"
-    files: [/etc/etcd/etcd.conf, /etc/etcd/joining, /etc/etcd/joined, /etc/systemd/system/etcd.service]
+    files: [/etc/etcd/etcd.conf, /etc/etcd/quorate.json, /etc/etcd/joining, /etc/etcd/joined, /etc/systemd/system/etcd.service]
     ca: "{{ etcd_operator.ca }}"
     cert: "{{ etcd_operator.cert }}"
     key: "{{ etcd_operator.key }}"

@@ -78,8 +78,10 @@
           when: etcd_setup.joins
           tags: etcd_env
 
-    - ansible.builtin.import_tasks: launch.yml
-      tags: etcd_launch
+    - tags: etcd_launch
+      block:
+        - ansible.builtin.import_tasks: owner.yml
+        - ansible.builtin.import_tasks: launch.yml
 
     - ansible.builtin.import_tasks: register.yml
       tags: etcd_register

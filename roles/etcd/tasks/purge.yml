@@ -111,3 +111,5 @@
         state: absent
       loop: "{{ groups['infra'] | default([]) }}"
       delegate_to: "{{ item }}"
+      ignore_unreachable: true
+      any_errors_fatal: false   # a lost admin host must not stop a repair

@@ -48,6 +48,7 @@ etcd_do:
   conf: "{{ lookup('quorate.etcd', 'conf') }}"
   names: "{{ lookup('quorate.etcd', 'names') }}"
   etcdctl: "{{ lookup('quorate.etcd', 'etcdctl') }}"
+  admin_files: "{{ lookup('quorate.etcd', 'admin_files') }}"
   certificate_files: "{{ lookup('quorate.etcd', 'certificate_files') }}"
   launch: "{{ lookup('quorate.etcd', 'launch') }}"
   run: "{{ lookup('quorate.etcd', 'run') }}"
@@ -58,6 +59,7 @@ etcd_do:
 etcd_refusal:
   inventory: "{{ lookup('quorate.etcd', 'inventory_refusal') }}"
   data: "{{ lookup('quorate.etcd', 'data_refusal') }}"
+  owner: "{{ lookup('quorate.etcd', 'owner_refusal') }}"
   urls: "{{ lookup('quorate.etcd', 'urls_refusal') }}"
   trust: "{{ lookup('quorate.etcd', 'trust_refusal') }}"
   restore: "{{ lookup('quorate.etcd', 'restore_refusal') }}"
@@ -152,6 +154,7 @@ etcd_client_sans: "{{ ([etcd_extra_config['client-transport-security']['allowed-
 # ── Its configuration ───────────────────────────────────────────────────────────────────────────────────────
 etcd_listed: "{{ lookup('quorate.etcd', 'listed') }}"    # initial-cluster for a member that joins
 etcd_corruption_checks: "{{ lookup('quorate.etcd', 'corruption_checks') }}"
+etcd_marks: "{{ lookup('quorate.etcd', 'marks') }}"    # what later runs have to know of this configuration
 etcd_configuration_models: "{{ lookup('quorate.etcd', 'configuration_models') }}"
 # etcd reads these only as flags.
 etcd_only_flags: "{{ etcd_extra_config.items() | selectattr(0, 'match', 'raft-') | map('join', '=') | map('regex_replace', '^', '--') | list }}"

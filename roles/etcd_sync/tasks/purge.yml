@@ -6,7 +6,6 @@
     peer: "{{ etcd_gone_peer }}"
     process: "{{ etcd_gone_process }}"
     data: "{{ etcd_gone_data }}"
-    files: [/etc/etcd/etcd.conf, /etc/systemd/system/etcd.service]
     ca: "{{ etcd_gone_operator.ca }}"
     cert: "{{ etcd_gone_operator.cert }}"
     key: "{{ etcd_gone_operator.key }}"
@@ -53,7 +52,7 @@
         name: etcd
         tasks_from: remove
       vars:    # the host's own etcd_keep has left the inventory with it, so its files have to show who wrote them
-        etcd_leaves_files: "{{ etcd_gone_keep or 'written by etcd.yml' not in etcd_gone_seen.files | string | lower }}"
+        etcd_leaves_files: "{{ etcd_gone_keep or not etcd_gone_seen.process.is_quorates }}"
 
 - name: Remove the member from monitoring
   ansible.builtin.file:
@@ -61,4 +60,6 @@
     state: absent
   loop: "{{ groups['infra'] | default([]) }}"
   delegate_to: "{{ item }}"
+  ignore_unreachable: true
+  any_errors_fatal: false   # a lost admin host must not stop a repair
   when: etcd_gone_target != ''

@@ -406,8 +406,10 @@ impl Setup {
     }
 
     /// Whether Quorate's roles wrote its configuration.
-    pub(crate) fn is_quorates(&self) -> bool {
-        self.configuration.as_ref().is_some_and(|it| quorate_settings::has_mark_of_role(&it.text))
+    pub fn is_quorates(&self) -> bool {
+        let Some(Configuration { path, text, .. }) = &self.configuration else { return false };
+        self.launcher.has_marks && path.ends_with(quorate_host::member::CONFIGURATION)
+            || quorate_settings::has_mark_of_role(text)
     }
 
     /// Such as `unit etcd`.

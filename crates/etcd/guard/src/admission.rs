@@ -4,13 +4,14 @@ use crate::group::{self, GroupDecision};
 use crate::pods::{self, MemberPods};
 use crate::recognise::{self, DetectedEffect, Subject};
 use crate::shell::DetectedAction;
+use crate::undeclared::FoundMember;
 use crate::{Allowed, Guard, GuardRequest, Permit, host, start};
 use quorate_etcd::{ClusterChange, GrantedStep, Observation, TargetMember};
-use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
 use quorate_looking::routes::{self, HelperRoute};
+use quorate_looking::{EtcdCall, inventory};
 use quorate_report::Event;
 
 /// What a task does to which member.
@@ -23,6 +24,8 @@ struct Concern {
     pods: Option<MemberPods>,
     /// What `etcd_guard` has allowed there.
     allowed: Option<Allowed>,
+    /// Set if the inventory does not declare the cluster.
+    found: Option<FoundMember>,
 }
 
 impl Guard {
@@ -32,7 +35,7 @@ impl Guard {
         call: &EtcdCall<'_>,
         detected: Vec<DetectedAction>,
     ) -> Result<Option<Permit>, RefusedStep> {
-        let Some(concern) = self.concern(call, &detected).await else { return Ok(None) };
+        let Some(concern) = self.concern(call, detected).await else { return Ok(None) };
         let Concern { host, cluster, action, .. } = &concern;
         tracing::debug!(host, cluster = cluster.name(), kind = ?action.kind, task = %call.step.title(), "the guard decides");
         let refused = |_: &RefusedStep| self.memory.record_refusal();
@@ -82,18 +85,23 @@ impl Guard {
     }
 
     /// `None` if the task turns out to leave all members alone.
-    async fn concern(&self, call: &EtcdCall<'_>, detected: &[DetectedAction]) -> Option<Concern> {
+    async fn concern(&self, call: &EtcdCall<'_>, detected: Vec<DetectedAction>) -> Option<Concern> {
         let context = EtcdContext::of(call);
-        let pods = pods::member_pods(&context, detected);
+        let pods = pods::member_pods(&context, &detected);
         let host = match &pods {
             Some(pods) => pods.hosts[0].clone(),
             None => call.delegated.unwrap_or(call.host).to_owned(),
         };
-        let cluster = Cluster::of(&context, &host)?;
+        let (cluster, found, detected) = if let Some(cluster) = Cluster::of(&context, &host) {
+            (cluster, None, detected)
+        } else {
+            let (cluster, found, detected) = Box::pin(self.undeclared.find(call, &host, &detected)).await?;
+            (cluster, Some(found), detected)
+        };
 
         let action = match &pods {
             Some(pods) => pods.action.clone(),
-            None => recognise::combined_action(detected, &cluster.units, &cluster.data)?,
+            None => recognise::combined_action(&detected, &cluster.units, &cluster.data)?,
         };
         if let Subject::Packages(packages) = &action.subject
             && !Box::pin(host::may_upgrade(call, packages, &cluster.units)).await
@@ -101,9 +109,9 @@ impl Guard {
             return None;
         }
 
-        let deletes_data = recognise::deletes_data(detected, &cluster.data);
+        let deletes_data = recognise::deletes_data(&detected, &cluster.data);
         let allowed = self.allowed().get(&host).copied();
-        Some(Concern { host, cluster, action, deletes_data, pods, allowed })
+        Some(Concern { host, cluster, action, deletes_data, pods, allowed, found })
     }
 
     fn request<'a>(&self, call: &'a EtcdCall<'a>, concern: &Concern) -> GuardRequest<'a> {
@@ -113,17 +121,27 @@ impl Guard {
             cluster.policy.allow_outage |= whole;
         }
 
-        let through =
-            concern.pods.is_none().then(|| HelperRoute::new(call.target.clone(), call.become_.cloned()));
+        let (reach, runtime) = if let Some(found) = &concern.found {
+            (found.reach(call, &cluster), found.runtime)
+        } else {
+            let through =
+                concern.pods.is_none().then(|| HelperRoute::new(call.target.clone(), call.become_.cloned()));
+            (
+                ClusterConnections::new(&EtcdContext::of(call), &cluster, through),
+                inventory::runtime(call.scope),
+            )
+        };
         GuardRequest {
             call,
             host: concern.host.clone(),
             step: step(&concern.action, &concern.host),
-            reach: ClusterConnections::new(&EtcdContext::of(call), &cluster, through),
+            reach,
+            runtime,
             cluster_lock: self.cluster_lock(cluster.name()),
             cluster,
             preapproved: concern.allowed.is_some(),
-            is_identified: concern.pods.is_some(),
+            is_identified: concern.pods.is_some() || concern.found.is_some(),
+            is_declared: concern.found.is_none(),
         }
     }
 
@@ -209,7 +227,8 @@ async fn check_next_start(call: &EtcdCall<'_>, concern: &Concern) -> Result<(), 
             allowed.is_none() && !concern.deletes_data && start::may_follow(call)
         }
     };
-    if !comes_back || concern.pods.is_some() {
+    // These checks take the member's unit and data from the inventory.
+    if !comes_back || concern.pods.is_some() || concern.found.is_some() {
         return Ok(());
     }
 

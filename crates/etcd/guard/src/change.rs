@@ -59,6 +59,8 @@ impl Guard {
         let context = EtcdContext::of(call);
         let host = call.host.to_string();
         let mut request = GuardRequest {
+            is_declared: true,
+            runtime: quorate_looking::inventory::runtime(call.scope),
             call,
             step: ClusterChange::Stop(quorate_etcd::TargetMember::host(&host)),
             host,

@@ -105,17 +105,17 @@ impl Arrival {
     }
 }
 
-/// Counts one waiting host until it is dropped.
-struct Waiting<'a>(&'a AtomicUsize);
+/// Counts one host until it is dropped.
+pub(super) struct Counted<'a>(&'a AtomicUsize);
 
-impl<'a> Waiting<'a> {
-    fn begin(count: &'a AtomicUsize) -> Self {
+impl<'a> Counted<'a> {
+    pub(super) fn begin(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
-        Waiting(count)
+        Counted(count)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for Counted<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -148,7 +148,7 @@ impl Guard {
         let name = (call.step.id, item, request.cluster.name().to_owned());
         loop {
             let group = self.groups.join(&name, &own);
-            let waiting = Waiting::begin(&self.groups.waiting);
+            let waiting = Counted::begin(&self.groups.waiting);
             let decision = group.decision.get_or_init(|| async {
                 let hosts = if in_turn {
                     expected.clone()
@@ -194,7 +194,7 @@ impl Guard {
                 let all = if is_for_all(call.step) { expected.clone() } else { BTreeSet::new() };
                 return arrived.into_iter().chain(all).collect();
             }
-            if arrived.len() > count {
+            if arrived.len() > count || self.undeclared.is_searching() {
                 (last, count) = (Instant::now(), arrived.len());
             } else if last.elapsed() >= quiet {
                 return arrived;
@@ -375,7 +375,11 @@ fn stopped_member(call: &EtcdCall<'_>, scope: &TaskScope, cluster: &Cluster) -> 
     // a script does not depend on the host
     let detected = match call.module.as_str() {
         "script" => recognise::detected(call),
-        module => recognise::of_module(module, render::value(scope, &step.task.action.args).ok()?.as_dict()?),
+        module => recognise::in_cluster(
+            module,
+            render::value(scope, &step.task.action.args).ok()?.as_dict()?,
+            cluster,
+        ),
     };
     let action = recognise::combined_action(&detected, &cluster.units, &cluster.data)?;
     let deletes_data = recognise::deletes_data(&detected, &cluster.data);

@@ -10,7 +10,7 @@
 //! of the run.
 //!
 //! Not here: the arithmetic (`quorate_etcd::guard`), which tasks concern a member ([`recognise`]), who the members are
-//! (`context::cluster`), and how to connect to them (`looking::reach`).
+//! (`context::cluster`, or else [`undeclared`]), and how to connect to them (`looking::reach`).
 
 mod admission;
 mod change;
@@ -29,6 +29,7 @@ mod runtime;
 mod settle;
 pub mod shell;
 mod start;
+mod undeclared;
 pub mod watch;
 mod words;
 
@@ -38,10 +39,9 @@ use quorate_etcd::{
     Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, MemberCondition, Observation, SeenMember,
     TargetMember,
 };
-use quorate_looking::context::cluster::EtcdContext;
+use quorate_looking::EtcdCall;
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::memory::Memory;
-use quorate_looking::{EtcdCall, advice};
 use quorate_report::Event;
 use quorate_run::actions::ActionCall;
 use quorate_value::Dict;
@@ -74,6 +74,7 @@ pub struct Guard {
     shared: Arc<GuardState>,
     locks: lease::Locks,
     groups: group::HostGroups,
+    undeclared: undeclared::Undeclared,
     /// The PostgreSQL clusters that depend on the run.
     pub postgres: crate::watch::Watched,
 }
@@ -142,10 +143,7 @@ impl Guard {
 
     /// Whether a task can concern the guard at all. This makes no connections.
     pub fn is_interested(call: &ActionCall<'_>) -> bool {
-        let member = || call.delegated.is_some() || call.scope.lookup("etcd_cluster").is_some();
-        recognise::detected(call)
-            .iter()
-            .any(|action| !matches!(action.subject, Subject::Packages(_)) || member())
+        !recognise::detected(call).is_empty()
     }
 
     /// Checks whether the step may run now. Waits for the lock of the cluster, and for temporary reasons to end.
@@ -226,8 +224,7 @@ impl Guard {
             let patience = request.patience(&why.why, &seen);
             if waited >= patience || request.call.run.is_interrupted() {
                 let trouble = request.reach.trouble.clone();
-                advice::add(&mut why, &EtcdContext::of(request.call), &request.cluster, &mut request.reach)
-                    .await;
+                request.advise(&mut why).await;
                 return Err(RefusedStep::new(&why, trouble.as_deref()));
             }
             if !warned && waited >= WARN_AFTER {
@@ -301,7 +298,7 @@ impl Guard {
             run: request.call.run.clone(),
             cluster: request.cluster.name().to_owned(),
             db_size: member.status.as_ref().map_or(0, |status| status.db_size),
-            runtime: quorate_looking::inventory::runtime(request.call.scope),
+            runtime: request.runtime,
             afterwards,
             cluster_lock: request.cluster_lock,
             reach: request.reach,

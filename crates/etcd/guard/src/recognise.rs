@@ -3,7 +3,7 @@
 //! In: a task with rendered arguments. Out: its [`DetectedAction`]s, or the one that concerns a member whose unit is
 //! known.
 //!
-//! **Invariant:** on a host without a member, this costs one lookup of a variable, and string comparisons.
+//! **Invariant:** on a host without a member, this costs one lookup of a variable, and comparisons of strings.
 
 use super::files::{MemberFiles, PATH_PARAMETERS};
 use super::paths::Pattern;
@@ -12,15 +12,18 @@ use super::shell::{self, DetectedAction};
 pub(super) use super::shell::{PodSelection, Subject};
 use super::{runtime, words};
 use quorate_host::Runtime;
-use quorate_looking::context::cluster::{MANIFEST, data_directories, text};
+use quorate_looking::context::cluster::{Cluster, MANIFEST, data_directories, text};
 use quorate_run::actions::ActionCall;
 use quorate_value::{Dict, Value, dict, str_of};
 
 /// Scripts up to this size in bytes are parsed.
 const SCRIPT_LIMIT: u64 = 1 << 20;
 
-/// How the member on a host runs, according to the inventory.
-struct Member {
+/// A task without one of these words cannot change the files of a member that the inventory does not declare.
+const HINTS: [&str; 4] = ["etcd", "/manifests", "kubeadm", "crictl"];
+
+/// How the member on a host runs.
+pub(super) struct Member {
     files: MemberFiles,
     runtime: Runtime,
     container: String,
@@ -28,13 +31,33 @@ struct Member {
 }
 
 impl Member {
-    /// The member on the host that runs the step, if it has one.
-    fn of(call: &ActionCall<'_>) -> Option<Member> {
+    /// A member that was found on its host, with the name of its unit or container.
+    pub(super) fn found(runtime: Runtime, name: &str, data: &[String], manifest: Option<&str>) -> Member {
+        let files = MemberFiles {
+            data: data.iter().map(|path| Pattern::new(path)).collect(),
+            manifest: Pattern::new(manifest.unwrap_or(MANIFEST)),
+            is_static_pod: manifest.is_some(),
+        };
+        let name = if manifest.is_some() { "etcd" } else { name };
+        Member { files, runtime, container: name.to_owned(), unit: name.to_owned() }
+    }
+
+    /// The member on the host that runs the step, according to the inventory. If that declares none, and the arguments
+    /// hint at one, it is any member with the usual paths, so that the guard asks the host.
+    fn of(call: &ActionCall<'_>, args: &Dict) -> Option<Member> {
         let delegated = call.delegated.map(|host| {
             quorate_vars::TaskScope::new(&call.run.shared, call.play, &host.into(), Some(call.step))
         });
         let scope = delegated.as_ref().unwrap_or(call.scope);
-        scope.lookup("etcd_cluster")?;
+        if scope.lookup("etcd_cluster").is_none() {
+            let named = PATH_PARAMETERS.iter().chain(&["_raw_params", "cmd", "command", "argv", "chdir"]);
+            let mut texts = named.filter_map(|name| args.get(name)).map(str_of);
+            if !texts.any(|text| HINTS.iter().any(|hint| text.contains(hint))) {
+                return None;
+            }
+            return Some(Member::found(Runtime::StaticPod, "etcd", &data_directories(scope), Some(MANIFEST)));
+        }
+
         let or = |name: &str, otherwise: &str| text(scope, name).unwrap_or_else(|| otherwise.to_owned());
         let runtime = quorate_looking::inventory::runtime(scope);
         let manifest = text(scope, "etcd_manifest").filter(|path| path.starts_with('/'));
@@ -96,6 +119,14 @@ impl Member {
 
 /// The actions of a step that may concern etcd, in their order.
 pub(super) fn detected(call: &ActionCall<'_>) -> Vec<DetectedAction> {
+    detected_for(call, |args| Member::of(call, args))
+}
+
+/// The same for the member that a function returns, which is called only if the step may change files.
+pub(super) fn detected_for(
+    call: &ActionCall<'_>,
+    member: impl FnOnce(&Dict) -> Option<Member>,
+) -> Vec<DetectedAction> {
     let as_shell = (call.module == "script").then(
         || dict! {"cmd" => script(call).unwrap_or_default(), "chdir" => call.args.get("chdir").cloned()},
     );
@@ -104,10 +135,17 @@ pub(super) fn detected(call: &ActionCall<'_>) -> Vec<DetectedAction> {
     let is_path =
         |name: &&str| args.get(name).is_some_and(|it| it.as_str().is_none_or(|it| it.starts_with('/')));
     if (runs_commands(module) || PATH_PARAMETERS.iter().any(is_path))
-        && let Some(member) = Member::of(call)
+        && let Some(member) = member(args)
     {
         member.add_effects(module, args, &mut detected);
     }
+    detected
+}
+
+/// The actions of a module on any host of a cluster, also those on the paths of its members.
+pub(super) fn in_cluster(module: &str, args: &Dict, cluster: &Cluster) -> Vec<DetectedAction> {
+    let mut detected = of_module(module, args);
+    Member::found(Runtime::Systemd, "etcd", &cluster.data, None).add_effects(module, args, &mut detected);
     detected
 }
 
@@ -257,7 +295,7 @@ pub(super) fn combined_action(
     all
 }
 
-fn is_about(action: &DetectedAction, units: &[String], data: &[String]) -> bool {
+pub(super) fn is_about(action: &DetectedAction, units: &[String], data: &[String]) -> bool {
     match &action.subject {
         Subject::Host => true,
         Subject::Unit(named) => {

@@ -7,12 +7,12 @@ use crate::{
 use quorate_etcd::guard::GrantNote;
 use quorate_etcd::{
     Claims, ClusterChange, GrantedStep, GuardPolicy, MemberCondition, MemberId, Observation, RefusalReason,
-    TargetMember, check_step,
+    TargetMember, WayOut, check_step,
 };
-use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
+use quorate_looking::{EtcdCall, advice};
 use quorate_report::Event;
 use quorate_value::Dict;
 use std::sync::Arc;
@@ -29,6 +29,10 @@ pub(crate) struct GuardRequest<'a> {
     pub(crate) preapproved: bool,
     /// It is known which member the host has.
     pub(crate) is_identified: bool,
+    /// The inventory describes the cluster.
+    pub(crate) is_declared: bool,
+    /// What runs the member.
+    pub(crate) runtime: quorate_host::Runtime,
 }
 
 impl GuardRequest<'_> {
@@ -60,6 +64,18 @@ impl GuardRequest<'_> {
             }
         }
         overridden
+    }
+
+    /// Adds the commands that lead on. Those of the planner need an inventory that describes the cluster.
+    pub(crate) async fn advise(&mut self, refusal: &mut quorate_etcd::Refusal) {
+        if self.is_declared {
+            return advice::add(refusal, &EtcdContext::of(self.call), &self.cluster, &mut self.reach).await;
+        }
+        for way in &mut refusal.way_out {
+            if let WayOut::Status { purpose, .. } = way {
+                *way = WayOut::Hint(format!("{purpose}:  quorate doctor {}", self.host));
+            }
+        }
     }
 
     /// Waits for this run's lock of the cluster.

@@ -38,6 +38,9 @@ pub struct Launcher {
     pub running: Option<Running>,
     /// needrestart restarts the unit without asking.
     pub is_restarted_by_apt: bool,
+    /// Its host has Quorate's [file of marks](crate::marks).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_marks: bool,
     /// The command lines of the next start, also those in scripts.
     pub commands: Vec<Vec<String>>,
     pub variables: Vec<(String, String)>,
@@ -90,6 +93,8 @@ pub struct File {
 #[serde(default)]
 pub struct Running {
     pub pid: i64,
+    /// Since its start.
+    pub age: Option<f64>,
     pub words: Vec<String>,
     pub variables: Vec<(String, String)>,
     pub directory: String,

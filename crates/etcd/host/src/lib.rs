@@ -12,6 +12,7 @@ pub mod clients;
 pub mod excerpt;
 pub mod installation;
 pub mod log;
+pub mod marks;
 pub mod member;
 pub mod params;
 pub mod question;

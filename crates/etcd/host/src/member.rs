@@ -61,6 +61,9 @@ pub struct MemberReport {
     pub log_room: Option<Room>,
     /// Files of a member are left: a configuration of Quorate, a container or a manifest.
     pub configured: bool,
+    /// Who has set the member up, if it is a unit whose files are not Quorate's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_author: Option<String>,
     /// Whether it has a container or a manifest for its member.
     pub definition: Definition,
     /// A person has started the process, or a unit that runs other programs, too. So nothing stops and starts it alone.

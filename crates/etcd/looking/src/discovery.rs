@@ -247,7 +247,7 @@ fn nothing_found(hosts: &[(String, Result<Arc<Host>, Unexamined>)]) -> NothingFo
 }
 
 /// The members on a host, each with a client's certificate from there, or else with that of the operator.
-async fn members_on(context: &EtcdContext, host: &Arc<Host>) -> Vec<Found> {
+pub(crate) async fn members_on(context: &EtcdContext, host: &Arc<Host>) -> Vec<Found> {
     let mut setups: Vec<Setup> = host.installation.launchers.iter().cloned().map(Setup::new).collect();
     for setup in &mut setups {
         let Some(path) = setup.path("config-file").or_else(|| setup.readable(setup.next("config-file")?))
@@ -404,7 +404,7 @@ impl Found {
     }
 
     /// Reads the member list from the member, else from its log. A list of one may be the fault itself.
-    async fn find_peers(&mut self) {
+    pub(crate) async fn find_peers(&mut self) {
         self.listed = match tokio::time::timeout(LIST_TIMEOUT, self.member_list()).await {
             Ok(Ok(list)) if self.setup.pid().is_some() => {
                 self.answers = true;

@@ -10,6 +10,7 @@ pub mod facts;
 pub mod inventory;
 pub mod lock;
 pub mod memory;
+pub mod ownership;
 pub mod patroni;
 pub mod pods;
 pub mod preview;
@@ -23,6 +24,7 @@ pub mod senders;
 pub mod session;
 pub mod transfer;
 pub mod trial;
+pub mod undeclared;
 pub mod wait;
 
 pub use context::call::EtcdCall;

@@ -5,6 +5,7 @@
 //! Not here: any judgement. The modules `etcd_facts`, `etcd_survey` and `etcd_host_facts` show parts of a report.
 
 mod activity;
+pub(crate) mod author;
 pub(crate) mod certificates;
 mod clients;
 pub(crate) mod containers;

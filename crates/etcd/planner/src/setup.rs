@@ -19,6 +19,7 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+use quorate_host::marks::{MARKS, Marks};
 use serde::Deserialize;
 
 use crate::Reason;
@@ -149,7 +150,7 @@ pub struct LiveView {
     pub wal: bool,
     /// The end of the log; `None` if it could not be read.
     pub log: Option<LogEnd>,
-    /// The content of [`CONFIGURATION`] and [`JOINING`], if these files exist.
+    /// The content of [`CONFIGURATION`], [`MARKS`] and [`JOINING`], if these files exist.
     pub files: Option<BTreeMap<String, String>>,
     /// The settings in [`CONFIGURATION`], which is parsed when they are first needed.
     #[serde(skip)]
@@ -190,7 +191,7 @@ pub struct Setup {
 pub const JOINING: &str = "/etc/etcd/joining";
 /// A log with fewer entries than this can belong to a cluster that is still being created: it has an entry for each
 /// member and for a few elections.
-const CREATION_LOG_LIMIT: u64 = 100;
+pub const CREATION_LOG_LIMIT: u64 = 100;
 
 impl ClusterView {
     /// The entry of the member list with this peer URL.
@@ -215,9 +216,13 @@ impl LiveView {
         matches!(self.verdict.unwrap_or(Liveness::Unknown), Liveness::Live | Liveness::Unknown)
     }
 
+    fn file(&self, path: &str) -> Option<&str> {
+        self.files.as_ref()?.get(path).map(String::as_str)
+    }
+
     /// The etcd.conf that the last run wrote.
     fn configuration(&self) -> &str {
-        self.files.as_ref().and_then(|files| files.get(CONFIGURATION)).map_or("", String::as_str)
+        self.file(CONFIGURATION).unwrap_or_default()
     }
 
     fn configured_value(&self, key: &str) -> String {
@@ -233,9 +238,9 @@ impl LiveView {
     /// healthy. If the run was interrupted before that, the value is still `new`. Then the file [`JOINING`] shows
     /// whether this member was healthy; if it was and its data is lost, it must not start as a new one.
     fn configured_state(&self) -> String {
-        let is_there = self.files.as_ref().is_some_and(|files| files.contains_key(JOINING));
-        // a comment names the file, if the unit deletes it
-        let has_served = self.configuration().contains(JOINING) && !is_there;
+        // If the marks cannot be read, the member must not found a cluster.
+        let marks = Marks::of(self.file(MARKS), self.configuration());
+        let has_served = marks.ok().is_none_or(|marks| marks.deletes_joining) && self.file(JOINING).is_none();
         if has_served && !self.wal {
             "existing".to_owned()
         } else {

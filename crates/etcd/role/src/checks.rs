@@ -320,6 +320,18 @@ pub(crate) fn data_refusal(vars: &Vars<'_>) -> Result<String> {
     ))
 }
 
+/// The files of a member that another tool has set up stay, unless the run purges that member.
+pub(crate) fn owner_refusal(vars: &Vars<'_>) -> Result<String> {
+    let refusal = vars.seen()?.owner_refusal;
+    if refusal.is_empty() || vars.flag("etcd_is_purged")? {
+        return Ok(String::new());
+    }
+
+    // A join over the data of a removed member is checked before its purge.
+    let is_replaced = vars.text("etcd_init")? == "existing" && vars.flag("etcd_purges_host")?;
+    Ok(if is_replaced { String::new() } else { refusal })
+}
+
 /// With another `wal-dir` in its configuration, a member would start without its log.
 fn log_refusal(vars: &Vars<'_>) -> Result<Option<String>> {
     let there = vars.seen()?.process.wal;
@@ -341,6 +353,11 @@ fn log_refusal(vars: &Vars<'_>) -> Result<Option<String>> {
 
 /// With other URLs in its configuration, a running member would be lost to clients and members after its next start.
 pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
+    // Copies of the roles of 0.6.0 and before ask nothing else before they write the configuration.
+    let refusal = owner_refusal(vars)?;
+    if !refusal.is_empty() {
+        return Ok(refusal);
+    }
     if let Some(refusal) = log_refusal(vars)? {
         return Ok(refusal);
     }

@@ -1,5 +1,6 @@
 //! The cluster as the inventory describes it: its hosts, their URLs, and the hosts that use it.
 
+use crate::reports::Loop;
 use crate::vars::{Result, Vars, flag, json, text, unique, without};
 use quorate_planner::endpoint::Endpoint;
 use quorate_planner::naming::Naming;
@@ -176,8 +177,8 @@ pub(crate) fn clientless(vars: &Vars<'_>) -> Result<Vec<String>> {
     let mut unusable =
         [vars.hosts_with(&hosts, "etcd_leaving", flag)?, vars.texts("etcd_learners")?].concat();
     if known.quorum && !vars.flag("etcd_is_purged")? {
-        let members = vars.members()?.into_iter();
-        unusable.extend(members.filter(|(_, it)| known.member_at(&it.peer).is_none()).map(|(host, _)| host));
+        let lacks_vote = |member: &Member| known.member_at(&member.peer).is_none_or(|entry| entry.learner);
+        unusable.extend(vars.members()?.into_iter().filter(|(_, it)| lacks_vote(it)).map(|(host, _)| host));
     }
     Ok(unusable)
 }
@@ -217,6 +218,41 @@ pub(crate) fn admins(vars: &Vars<'_>) -> Result<Vec<String>> {
 pub(crate) fn own_admins(vars: &Vars<'_>) -> Result<Vec<String>> {
     let admins = vars.texts("etcd_admins")?;
     Ok(if admins.is_empty() || vars.is_speaker()? { admins } else { Vec::new() })
+}
+
+/// For `tasks/admins.yml`.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct AdminFiles {
+    /// The admin hosts on which this host writes etcdctl's files.
+    hosts: Vec<String>,
+    /// Why it leaves the others out.
+    warnings: Vec<String>,
+}
+
+pub(crate) fn admin_files(vars: &Vars<'_>) -> Result<AdminFiles> {
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct Answer {
+        item: String,
+        stdout: String,
+    }
+    let answers = vars.read::<Loop<Answer>>("etcd_admins_seen")?.results;
+
+    let mut files = AdminFiles::default();
+    for host in vars.texts("etcd_own_admins")? {
+        match answers.iter().find(|it| it.item == host).map(|it| it.stdout.as_str()) {
+            Some("quorate" | "nobody") => files.hosts.push(host),
+            Some("others") => files.warnings.push(format!(
+                "WARNING: another tool has files of etcd on admin host {host}, so etcdctl was not set up there. To let Quorate \
+                 do that, move /etc/profile.d/etcdctl.sh and /etc/etcd away"
+            )),
+            _ => files.warnings.push(format!(
+                "WARNING: admin host {host} is unreachable, so its etcdctl was not updated. Once it is back, run \
+                 ./etcd.yml -t etcd_cert,etcd_env"
+            )),
+        }
+    }
+    Ok(files)
 }
 
 /// The hosts of Patroni that use this cluster, by the same rule as in the role `patroni`.

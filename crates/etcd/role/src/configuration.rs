@@ -3,6 +3,7 @@
 use crate::programs::{Installed, minor};
 use crate::reports::{Host, Loop};
 use crate::vars::{Result, Vars, is_made_of, unique};
+use quorate_host::marks::Marks;
 use quorate_settings::Settings;
 use quorate_value::quote::shell;
 use serde::Serialize;
@@ -11,8 +12,6 @@ use serde::Serialize;
 const UNLESS_SAME: &str =
     r#"[ "$(grep -v ^initial- "$1")" != "$(grep -sv ^initial- /etc/etcd/etcd.conf)" ] || exit 0"#;
 
-/// The comment in `etcd.conf` above the lines of [`CHECKS`].
-const CHECKS_TITLE: &str = "# Corruption checks";
 /// A member compares its data with the others when it starts, and the leader does so every 12 hours. The first two lines
 /// are for etcd up to 3.5, the others for later releases.
 const CHECKS: [&str; 4] = [
@@ -25,17 +24,39 @@ const CHECKS: [&str; 4] = [
 /// The settings of a client port with TLS that others have set up: of this host's member, or else of the member that a new
 /// one takes after.
 fn inherited_port(vars: &Vars<'_>) -> Result<Option<Settings>> {
-    let of = |host: &Host| {
-        let text = host.file("etcd.conf").unwrap_or_default();
-        let written = quorate_settings::readable_part(text.as_bytes());
-        if quorate_settings::has_mark_of_role(text) {
-            return text.contains("as before the takeover").then_some(written);
+    for host in with_models(vars)? {
+        let is_own = host.has_own_configuration();
+        if is_own && !host.marks()?.is_some_and(|marks| marks.keeps_logins) {
+            continue;
         }
-        let settings = host.process.client_port.clone().unwrap_or(written);
-        settings.get("cert-file").is_some_and(|path| !path.is_empty()).then_some(settings)
-    };
-    let models = vars.read::<Loop<Host>>("etcd_conf_models")?.results;
-    Ok(of(&vars.seen()?).or_else(|| models.iter().find_map(of)))
+
+        // During a takeover, the process still has the settings of the others.
+        let has_tls = |port: &Settings| port.get("cert-file").is_some_and(|path| !path.is_empty());
+        let written = quorate_settings::readable_part(host.file("etcd.conf").unwrap_or_default().as_bytes());
+        let port =
+            if is_own && has_tls(&written) { written } else { host.process.client_port.unwrap_or(written) };
+        if has_tls(&port) {
+            return Ok(Some(port));
+        }
+    }
+    Ok(None)
+}
+
+/// This host, and then the one that a new member takes after.
+fn with_models(vars: &Vars<'_>) -> Result<Vec<Host>> {
+    let mut hosts = vars.read::<Loop<Host>>("etcd_conf_models")?.results;
+    hosts.insert(0, vars.seen()?);
+    Ok(hosts)
+}
+
+/// The content of the member's file of marks.
+pub(crate) fn marks(vars: &Vars<'_>) -> Result<Marks> {
+    Ok(Marks {
+        version: quorate_host::marks::VERSION,
+        corruption_checks: vars.texts("etcd_corruption_checks")?,
+        keeps_logins: vars.flag("etcd_keeps_logins")?,
+        deletes_joining: vars.is_unit()?,
+    })
 }
 
 /// Whether certificates were no logins before a takeover. It stays so: otherwise the JSON gateway would reject clients
@@ -86,22 +107,18 @@ pub(crate) fn corruption_checks(vars: &Vars<'_>) -> Result<Vec<&'static str>> {
     if keys.iter().any(|key| key.contains("corrupt-check")) || gates.contains("CorruptCheck") {
         return Ok(Vec::new());
     }
-    let (seen, given) = (vars.seen()?, vars.read::<Installed>("etcd_given")?.version);
-    let models = vars.read::<Loop<Host>>("etcd_conf_models")?.results;
-    let present = seen.file("etcd.conf").or_else(|| models.iter().find_map(|it| it.file("etcd.conf")));
+    let given = vars.read::<Installed>("etcd_given")?.version;
+    let present = with_models(vars)?.iter().find_map(|host| host.marks().transpose()).transpose()?;
     // a restore founds a cluster, too, but does not ask for its release
     let mut lines: Vec<&str> = if (given.is_some() || present.is_none()) && vars.setup()?.founds {
         let release = given.as_deref().and_then(minor).or(minor(&vars.text("etcd_version")?));
         if release.is_some_and(|minor| minor >= 6) { &CHECKS[2..] } else { &CHECKS[..2] }.to_vec()
-    } else if let Some(conf) = present {
-        let section = conf
-            .lines()
-            .skip_while(|line| !line.starts_with(CHECKS_TITLE))
-            .take_while(|line| !line.is_empty());
-        section.filter_map(|line| CHECKS.into_iter().find(|known| *known == line)).collect()
     } else {
         // in a plan, the file that an earlier task would write does not exist
-        let earlier = vars.texts("etcd_checks_written")?;
+        let earlier = match present {
+            Some(marks) => marks.corruption_checks,
+            None => vars.texts("etcd_checks_written")?,
+        };
         CHECKS.into_iter().filter(|known| earlier.iter().any(|line| line == known)).collect()
     };
     // 3.6 reads both forms, 3.5 only the first, and 3.7 only the second

@@ -12,20 +12,39 @@ const MIB: i64 = 1 << 20;
 /// Room for a file of the log, besides the data that a step writes.
 const ROOM_FOR_LOG: i64 = 64 * MIB;
 
+/// Why the inventory would give this host's machine two members, which would overwrite each other's files.
+fn second_member(vars: &Vars<'_>) -> Result<Option<String>> {
+    let (host, cluster, all) = (vars.host()?, vars.text("etcd_cluster")?, vars.0.group("etcd"));
+
+    // The group `etcd` has the hosts of all clusters, also if one of them has that name.
+    let clusters: Vec<String> = vars.0.of_hosts(&all, "etcd_cluster")?.iter().map(text).collect();
+    let mut claims = vars.texts("group_names")?;
+    claims.retain(|group| *group != cluster && group != "etcd" && clusters.contains(group));
+    if !claims.is_empty() {
+        return Ok(Some(format!(
+            "{host} is in the group {}, which has the name of another cluster, but its etcd_cluster is {cluster}",
+            claims.join(", ")
+        )));
+    }
+
+    let machine = vars.seen()?.machine_id;
+    if machine.is_empty() || vars.flag("etcd_adopted")? {
+        return Ok(None);
+    }
+    let names = vars.hosts_with(&all, "etcd_seen.machine_id", |it| text(it) == machine)?;
+    let other = names.into_iter().find(|name| *name != host);
+    Ok(other.map(|other| {
+        format!("{host} and {other} are the same machine: delete one of them from the group etcd")
+    }))
+}
+
 /// All problems together, so that one run shows all of them.
 pub(crate) fn host_refusal(vars: &Vars<'_>) -> Result<String> {
-    let (host, cluster, data) = (vars.host()?, vars.text("etcd_cluster")?, vars.text("etcd_data")?);
-    let clusters: Vec<String> =
-        vars.0.of_hosts(&vars.0.group("etcd"), "etcd_cluster")?.iter().map(text).collect();
-    let mut claims = vars.texts("group_names")?;
-    claims.retain(|group| *group != cluster && clusters.contains(group));
-    if !claims.is_empty() {
-        return Ok(format!(
-            "{host} is in the group {}, which has the name of another cluster, but its etcd_cluster is {cluster}. Nothing \
-             was changed. A host can have only one member",
-            claims.join(", ")
-        ));
+    let (host, data) = (vars.host()?, vars.text("etcd_data")?);
+    if let Some(why) = second_member(vars)? {
+        return Ok(format!("{why}. Nothing was changed. A host can have only one member"));
     }
+
     let (found, seen) = (vars.read::<Site>("etcd_host")?, vars.seen()?);
     let runs = seen.is_live() && seen.has_process;
     // any other directory would be given to etcd's user

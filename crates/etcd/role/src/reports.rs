@@ -2,6 +2,7 @@
 
 use crate::vars::{Result, Vars, typed};
 use base64::Engine as _;
+use quorate_host::marks::Marks;
 use quorate_planner::live::Liveness;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -17,7 +18,12 @@ pub(crate) struct Host {
     pub(crate) has_process: bool,
     pub(crate) process: Process,
     pub(crate) aside: String,
+    /// Its processor's architecture.
     pub(crate) machine: String,
+    /// The same for two names of one machine; empty if it is not known.
+    pub(crate) machine_id: String,
+    /// Why the run must not write the member's files.
+    pub(crate) owner_refusal: String,
     pub(crate) pkg_mgr: String,
     /// The real path of each program that exists.
     pub(crate) programs: BTreeMap<String, String>,
@@ -37,6 +43,21 @@ impl Host {
     pub(crate) fn file(&self, name: &str) -> Option<&str> {
         let mut files = self.files.iter().flatten();
         files.find(|(path, _)| path.rsplit('/').next() == Some(name)).map(|(_, text)| text.as_str())
+    }
+
+    /// What its member remembers; `None` if it has no configuration yet.
+    pub(crate) fn marks(&self) -> Result<Option<Marks>> {
+        let (marks, configuration) = (self.file("quorate.json"), self.file("etcd.conf"));
+        if marks.is_none() && configuration.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(Marks::of(marks, configuration.unwrap_or_default())?))
+    }
+
+    /// Whether Quorate has written the configuration of its member, or has begun to.
+    pub(crate) fn has_own_configuration(&self) -> bool {
+        self.file("quorate.json").is_some()
+            || self.file("etcd.conf").is_some_and(quorate_settings::has_mark_of_role)
     }
 }
 

@@ -218,6 +218,33 @@ fn only_new_clusters_get_corruption_checks() {
 }
 
 #[test]
+fn marks_decide_and_comments_do_not() {
+    let marks = json!({"version": 1, "corruption_checks": ["corrupt-check-time: 43200000000000"], "keeps_logins": true, "deletes_joining": true});
+    let conf = "client-transport-security: { cert-file: /a, client-cert-auth: false }\n";
+    let seen = |marks: &str| json!({"etcd_seen": {"files": {"/etc/etcd/etcd.conf": conf, "/etc/etcd/quorate.json": marks}}});
+
+    let member = seen(&marks.to_string());
+    assert_eq!(compute("corruption_checks", &[&member]), marks["corruption_checks"]);
+    assert_eq!(compute("keeps_logins", &[&member]), json!(true));
+
+    let edited_by_hand = seen(&marks.to_string().replace("logins\":true", "logins\":false"));
+    assert_eq!(compute("keeps_logins", &[&edited_by_hand]), json!(false));
+}
+
+#[test]
+fn admin_host_gets_files_only_if_it_has_none_of_others() {
+    let results = json!([
+        {"item": "new", "stdout": "nobody"}, {"item": "ours", "stdout": "quorate"},
+        {"item": "theirs", "stdout": "others"}, {"item": "lost", "unreachable": true},
+    ]);
+    let asked = json!({"etcd_own_admins": ["new", "ours", "theirs", "lost"], "etcd_admins_seen": {"results": results}});
+
+    let files = compute("admin_files", &[&asked]);
+    assert_eq!(files["hosts"], json!(["new", "ours"]));
+    assert_eq!(files["warnings"].as_array().map(Vec::len), Some(2));
+}
+
+#[test]
 fn member_with_data_keeps_its_programs() {
     let wanted = json!({"etcd_source": "release", "etcd_version": 3.6, "etcd_seen": {"programs": {"/usr/bin/etcd": "/usr/bin/etcd"}}});
     let state = |change: Json| {

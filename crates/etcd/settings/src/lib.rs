@@ -35,7 +35,7 @@ pub fn is_true(value: &str) -> bool {
     ["true", "t", "1", "yes", "y", "on"].contains(&value.to_lowercase().as_str())
 }
 
-/// Whether a file has the comment with which Quorate's role marks a member's configuration and its unit.
+/// Whether a member's configuration or its unit has the comment by which 0.6.0 and earlier releases knew their own.
 pub fn has_mark_of_role(text: &str) -> bool {
     text.to_lowercase().contains("written by etcd.yml")
 }

@@ -40,10 +40,11 @@ pub(super) fn client_url(setup: &Setup) -> Endpoint {
 
 /// Whether the roles of Quorate have set a member up.
 fn is_quorates(setup: &Setup) -> bool {
-    setup.configuration.as_ref().is_some_and(|it| quorate_settings::has_mark_of_role(&it.text))
+    setup.is_quorates()
         && match setup.launcher.runtime {
             Runtime::Systemd => {
-                setup.launcher.files.iter().any(|it| quorate_settings::has_mark_of_role(&it.text))
+                setup.launcher.has_marks
+                    || setup.launcher.files.iter().any(|it| quorate_settings::has_mark_of_role(&it.text))
             }
             Runtime::Docker | Runtime::Podman => true,
             Runtime::StaticPod | Runtime::StatefulSet | Runtime::Process => false,
@@ -508,7 +509,7 @@ impl FoundCluster {
         if self.adopted {
             out.push_str(
                 "\n        # Quorate did not set up these members: it keeps their units, files and certificates as \
-                 they are.\n        # Without this line, the role replaces the \
+                 they are.\n        # With false here, the role replaces the \
                  configuration, which restarts the\n        # members one by one, and needs the CA's key in \
                  files/pki/ca.key.\n        etcd_keep: true\n",
             );

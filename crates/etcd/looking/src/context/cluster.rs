@@ -168,11 +168,16 @@ pub fn data_directories(scope: &TaskScope) -> Vec<String> {
     given.into_iter().chain(["/data/etcd".into(), "/var/lib/etcd".into()]).collect()
 }
 
-/// The member's unit and container. With Docker, stopping its daemon stops the container, too; podman has no daemon.
+/// The member's unit and container.
 fn units(scope: &TaskScope) -> Vec<String> {
     let named = |name: &str| text(scope, name).filter(|name| !name.is_empty());
-    let mut units: Vec<String> = named("etcd_unit").into_iter().chain(named("etcd_container")).collect();
-    if named("etcd_runtime").as_deref() == Some("docker") {
+    let units = named("etcd_unit").into_iter().chain(named("etcd_container")).collect();
+    with_daemons(units, crate::inventory::runtime(scope))
+}
+
+/// With Docker, stopping its daemon stops the container, too; podman has no daemon.
+pub(crate) fn with_daemons(mut units: Vec<String>, runtime: quorate_host::Runtime) -> Vec<String> {
+    if runtime == quorate_host::Runtime::Docker {
         units.extend(["docker".to_owned(), "containerd".to_owned()]);
     }
     units

@@ -48,7 +48,7 @@ impl Host {
     }
 
     /// Finds what a helper that runs already sees of etcd.
-    pub(super) async fn behind(name: &str, link: Arc<Link>, shell: Shell) -> Result<Self, String> {
+    pub(crate) async fn behind(name: &str, link: Arc<Link>, shell: Shell) -> Result<Self, String> {
         let report = ask(&link, Question { installation: true, ..Question::default() }, PATIENCE).await?;
         let installation = report.installation.unwrap_or_default();
         // Each conclusion about a process would be a guess.

@@ -69,7 +69,9 @@ pub(super) fn find(ctx: &Ctx) -> Installation {
             });
         }
     }
-    for launcher in &launchers {
+    let has_marks = Path::new(quorate_host::marks::MARKS).exists();
+    for launcher in &mut launchers {
+        launcher.has_marks = has_marks;
         if let Some(running) = &launcher.running {
             crate::modules::etcd_fallback::remember(launcher.runtime, &launcher.name, Process(running.pid));
         }
@@ -201,6 +203,7 @@ fn running(ctx: &Ctx, process: Process) -> Option<Running> {
     let has_store = files.iter().any(|(_, target)| target.ends_with("/snap/db"));
     let described = Running {
         pid: process.0,
+        age: process.started_exactly().map(|started| super::now() - started),
         words: process.words("cmdline"),
         variables: variables(process),
         directory: process.link("cwd"),

@@ -7,7 +7,7 @@ use super::installation::{launch_of_process, machine};
 use super::network::local_ports;
 use super::settings::StartSettings;
 use super::shared::{self, unit_properties};
-use super::{log, oddities};
+use super::{author, log, oddities};
 use crate::modules::etcd_certificate;
 use crate::modules::etcd_fallback;
 use crate::modules::etcd_service::plain;
@@ -79,6 +79,22 @@ impl Presence {
     /// Where a path of the role is for this member.
     fn path(&self, of_role: &str) -> String {
         format!("{}{of_role}", plain::prefix(&self.process))
+    }
+
+    /// Who has set the member up, if it is a unit whose files are not Quorate's.
+    pub(crate) fn other_author(&self, settings: &StartSettings) -> Option<String> {
+        if Runtime::of(&self.process) != Some(Runtime::Systemd) {
+            return None;
+        }
+
+        let is_open = self.holders.iter().flatten().any(|pid| process_status(*pid).is_some());
+        let is_named = settings.path("data-dir").is_some_and(|path| self.data == Path::new(&path));
+        author::other(settings, is_open || is_named && self.has_log == Some(true))
+    }
+
+    /// Identifies the machine; plain processes may share one.
+    pub(crate) fn machine(&self) -> String {
+        machine() + plain::prefix(&self.process)
     }
 
     /// Whether a start would replay a request of the v2 API.
@@ -157,8 +173,8 @@ impl Presence {
                 || !self.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
         Reading::Seen(MemberReport {
             oddities: self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit),
-            // plain processes may share a machine
-            machine: machine() + plain::prefix(&self.process),
+            machine: self.machine(),
+            other_author: self.other_author(&settings),
             is_unread: self.process.get("has_log_inside").and_then(Value::as_bool) == Some(true),
             process: match &self.holders {
                 None => Process::Running,

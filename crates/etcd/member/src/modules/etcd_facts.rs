@@ -10,7 +10,7 @@ use crate::examiner::installation::{file_of_process, settings_of_process};
 use crate::examiner::member::Presence;
 use crate::examiner::settings::StartSettings;
 use crate::examiner::shared::unit_properties;
-use crate::examiner::{certificates, view};
+use crate::examiner::{author, certificates, view};
 use crate::modules::etcd_service::{self, PROCESS};
 use quorate_data::wal;
 use quorate_host::Runtime;
@@ -76,8 +76,10 @@ impl Module for EtcdFacts {
         let (pid, running) = pids.find_map(|pid| Some((*pid, settings_of_process(*pid)?))).unzip();
         if !args.has("inspect") {
             etcd_service::add_owner(&*runtime, &mut process, data);
-            let certificates = StartSettings::beside(ctx, &process, unit, pid).certificates();
-            process.insert("certificates", certificates.into_iter().collect::<Value>());
+            let settings = StartSettings::beside(ctx, &process, unit, pid);
+            process.insert("certificates", settings.certificates().into_iter().collect::<Value>());
+            process.insert("is_quorates", author::is_quorates(etcd_service::plain::prefix(&process)));
+            process.insert("other_author", found.other_author(&settings));
             process.insert("client_port", running.as_ref().map(client_port));
         }
         let asked = args.strings("programs");
@@ -110,6 +112,7 @@ impl Module for EtcdFacts {
                 former_data_path(data, &std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default()),
             )
             .with("machine", std::env::consts::ARCH)
+            .with("machine_id", found.machine())
             .with("pkg_mgr", quorate_ansible::packages::package::find(ctx))
             .with("programs", programs)
             .with("files", files)

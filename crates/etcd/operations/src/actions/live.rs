@@ -9,10 +9,10 @@ use quorate_etcd::live::{Liveness, LivenessFacts};
 use quorate_etcd::observe::{ClusterSpec, SpecMember};
 use quorate_etcd::{Access, Endpoint, EtcdError, MemberClient, peer_http};
 use quorate_host::Runtime;
-use quorate_looking::EtcdCall;
 use quorate_looking::preview::Preview;
 use quorate_looking::reach::identity;
 use quorate_looking::routes::{HelperRoute, access};
+use quorate_looking::{EtcdCall, ownership};
 use quorate_run::actions::remote;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of, to_json};
@@ -56,7 +56,15 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     }
     why.extend(evidence_of_host(&facts, seen, &runner, &data));
 
-    Ok(result(&facts, seen, verdict, &why))
+    let mut result = result(&facts, seen, verdict, &why);
+    result.insert("owner_refusal", owner_refusal(call, &facts).unwrap_or_default());
+    Ok(result)
+}
+
+/// Why the run must not write the member's files.
+fn owner_refusal(call: &EtcdCall<'_>, facts: &Dict) -> Option<String> {
+    let author = facts.get("process")?.get("other_author")?.as_str()?;
+    ownership::refusal(&context(call).scope(call.delegated.unwrap_or(call.host)), author)
 }
 
 fn access_to(call: &EtcdCall<'_>, client: &Endpoint, peer: &Endpoint) -> Result<Access, TaskFailure> {
@@ -164,6 +172,7 @@ fn result(facts: &Dict, seen: LivenessFacts, verdict: Liveness, why: &[String]) 
         "log" => facts.get("log").filter(|_| verdict != Liveness::Absent).cloned().unwrap_or(Value::Null),
         "aside" => facts.get("aside").cloned().unwrap_or(Value::Null),
         "machine" => facts.get("machine").cloned().unwrap_or(Value::Null),
+        "machine_id" => facts.get("machine_id").cloned().unwrap_or(Value::Null),
         "pkg_mgr" => facts.get("pkg_mgr").cloned().unwrap_or(Value::Null),
         "programs" => facts.get("programs").cloned().unwrap_or(Value::Null),
         // if the plan changes the verdict, an earlier task would write the files, which do not exist yet

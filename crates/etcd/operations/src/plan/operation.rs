@@ -15,7 +15,7 @@ use quorate_looking::context::cluster::{EtcdContext, inventories};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::facts::{self, Patience, Volumes};
 use quorate_looking::session::EtcdSession;
-use quorate_looking::{inventory, lock, salvage, transfer, trial};
+use quorate_looking::{inventory, lock, ownership, salvage, transfer, trial};
 use quorate_planner::{
     Decision, Doubt, Facts, Finding, Inventory, Operation, Plan, Precaution, Request, Step,
 };
@@ -261,6 +261,9 @@ impl Progress {
         }
 
         let mut situation = Box::pin(self.look(session, guard, inventory, on)).await?;
+        if self.is_untouched() {
+            check_owners(session, &situation)?;
+        }
         let mut preparation = match self.operation {
             None => Box::pin(Preparation::find(session, &mut situation)).await?,
             Some(_) => Preparation::default(),
@@ -468,6 +471,26 @@ async fn take_precautions(session: &EtcdSession<'_>, facts: &Facts, plan: &Plan)
                 Box::pin(trial::check_salvage(&context, host, peer)).await?;
             }
             Precaution::Ports => Box::pin(super::ports::before_steps(session, facts, plan)).await?,
+        }
+    }
+    Ok(())
+}
+
+/// Each operation but a restart ends with new files on the members, if only with their lists of endpoints.
+fn check_owners(session: &EtcdSession<'_>, situation: &Situation) -> Result<(), TaskFailure> {
+    let Situation { request, inventory, facts, .. } = situation;
+    if matches!(request, Request::Restart { .. }) {
+        return Ok(());
+    }
+
+    let context = EtcdContext::of(session.call);
+    for (host, report) in &facts.hosts {
+        if let Some(author) = &report.other_author
+            && let Some(why) = ownership::refusal(&context.scope(host), author)
+        {
+            let what = request::describe(request, &inventory.cluster);
+            return Err(TaskFailure::action(format!("cannot {what}: {why}"))
+                .because(quorate_run::FailureCause::Refused));
         }
     }
     Ok(())

@@ -116,6 +116,10 @@ impl SetupRefusal {
                 strangers.join(", "),
                 if strangers.len() > 1 { "are" } else { "is" },
             ),
+            Self::Splits if input.entry().is_some_and(|entry| !entry.started) => format!(
+                "{host} is announced as a member of cluster {name}, but this run would create a second cluster there. \
+                 Nothing was changed. To let it join, add -e etcd_init=existing"
+            ),
             Self::Splits => format!(
                 "this run would create a second cluster on {host}, because cluster {name} already runs without it \
                  ({answers}). Nothing was changed"

@@ -74,6 +74,15 @@ fn silent_address_gets_no_advice_to_purge() {
 }
 
 #[test]
+fn announced_host_is_told_how_to_join() {
+    let mut input = SetupInput { peer: "a".into(), ..SetupInput::default() };
+    assert!(!SetupRefusal::Splits.cause(&input).contains("etcd_init"));
+
+    input.cluster.members.push(MemberView { peer_urls: vec!["a".into()], ..MemberView::default() });
+    assert!(SetupRefusal::Splits.cause(&input).ends_with("add -e etcd_init=existing"));
+}
+
+#[test]
 fn each_obstacle_ends_the_run_with_its_own_refusal() {
     #[rustfmt::skip] // read in columns
     let cases: &[(&str, Change)] = &[
@@ -86,6 +95,7 @@ fn each_obstacle_ends_the_run_with_its_own_refusal() {
         ("Forgot", |it| drop(it.here.insert("b".into(), with_data(Liveness::Dormant, 1)))),
         ("AllGone", |it| configure(it, "initial-cluster-state: existing")),
         ("AllGone", |it| configure(it, "initial-cluster-state: new # while /etc/etcd/joining exists")),
+        ("AllGone", |it| { configure(it, "initial-cluster-state: new"); it.seen.files.as_mut().unwrap().insert(MARKS.into(), "damaged".into()); }),
         ("HalfRestored", |it| configure(it, "initial-cluster-token: theirs")),
         ("TooFew", |it| { it.here.clear(); it.seen = with_data(Liveness::Dormant, 1); }),
         ("TwoClusters", |it| { join(it, &["a", "b"]); it.cluster.cluster_ids.push("2".into()); }),

@@ -64,13 +64,13 @@ impl Runs {
             Some(log) if log.index == 0 => Liveness::Remnant,
             Some(_) => Liveness::Dormant,
         };
-        let state = match self.configured_state[host] {
-            "new" => format!("new # until {JOINING} is gone"),
-            other => other.to_owned(),
-        };
+        let state = self.configured_state[host];
+        let marks =
+            r#"{"version": 1, "corruption_checks": [], "keeps_logins": false, "deletes_joining": true}"#;
         let text = format!("initial-cluster-token: etcd\ninitial-cluster-state: {state}\n");
         let files = [
-            (CONFIGURATION, (!self.configured_state[host].is_empty()).then_some(text)),
+            (CONFIGURATION, (!state.is_empty()).then_some(text)),
+            (quorate_host::marks::MARKS, (!state.is_empty()).then(|| marks.to_owned())),
             (JOINING, self.world.hosts[host].joining.then(String::new)),
         ];
         let there = files.into_iter().filter_map(|(path, text)| Some((path.to_owned(), text?)));

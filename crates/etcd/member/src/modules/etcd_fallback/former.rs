@@ -3,6 +3,8 @@
 use crate::examiner::files::newer;
 use crate::examiner::installation::{file_of_process, is_member, variables};
 use crate::examiner::process::Process;
+use quorate_host::marks::MARKS;
+use quorate_host::member::CONFIGURATION;
 use quorate_module::Failure;
 use quorate_module::files::{self, WantedAttributes};
 use quorate_settings::{Settings, from_command, readable_part};
@@ -41,8 +43,10 @@ fn record(name: &str) -> String {
 }
 
 /// A file as the role leaves it after the first start, so that a member without data founds no cluster.
-fn as_member(text: String) -> String {
-    if !quorate_settings::has_mark_of_role(&text) {
+fn as_member(file: &str, text: String) -> String {
+    let has_marks =
+        file.strip_suffix(CONFIGURATION).is_some_and(|root| fs::metadata(format!("{root}{MARKS}")).is_ok());
+    if !has_marks && !quorate_settings::has_mark_of_role(&text) {
         return text;
     }
 
@@ -74,7 +78,7 @@ impl Former {
             let Some(path) = named else { continue };
             let file = file_of_process(process.0, &path);
             if newer([&file].into_iter(), process).is_empty() {
-                let text = fs::read_to_string(file).ok().map(as_member);
+                let text = fs::read_to_string(&file).ok().map(|text| as_member(&file, text));
                 former.files.extend(text.map(|text| (path, text)));
             }
         }
@@ -142,8 +146,8 @@ mod tests {
         };
 
         for state in ["new", "new # a comment", "existing"] {
-            assert_eq!(as_member(file("etcd.yml", state)), file("etcd.yml", "existing"));
-            assert_eq!(as_member(file("hand", state)), file("hand", state));
+            assert_eq!(as_member("", file("etcd.yml", state)), file("etcd.yml", "existing"));
+            assert_eq!(as_member("", file("hand", state)), file("hand", state));
         }
     }
 

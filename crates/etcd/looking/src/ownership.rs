@@ -1,0 +1,63 @@
+//! Decides whether a run may replace the files of a member that another tool has set up.
+//!
+//! In: the author that the member's host names, and the host's variables. Out: a refusal, or none.
+//!
+//! **Invariant:** such files are replaced only if the user has decided so. An inventory that merely has the host is no
+//! decision: it may be the other tool's own.
+//!
+//! Not here: who the author is (`crates/etcd/member/src/examiner/author.rs`). A purge needs no ownership.
+
+use crate::context::cluster::expression;
+use quorate_vars::TaskScope;
+use std::io::BufRead as _;
+
+/// How the first line of an inventory continues that `quorate import` has written, in the first and in later releases.
+const IMPORTED: [&str; 2] = [", as it was found running.", ", imported from its running members."];
+
+/// Why a run must not write the files of this host's member, which `author` has set up.
+pub fn refusal(scope: &TaskScope, author: &str) -> Option<String> {
+    // With true, the roles leave the files alone. False is a takeover.
+    if scope.is_given("etcd_keep") || is_imported(scope) {
+        return None;
+    }
+
+    let host = &scope.host;
+    Some(format!(
+        "the member on {host} was set up by {author}, and Quorate rewrites only its own files. Nothing was changed. To work \
+         with the member as it is, set `etcd_keep: true`. To let Quorate replace its files, run `quorate import {host}` in \
+         an empty folder, and set `etcd_keep: false` there"
+    ))
+}
+
+/// An imported inventory has the members' own settings, and up to 0.6.0, deleting its `etcd_keep` was the takeover.
+fn is_imported(scope: &TaskScope) -> bool {
+    let Some(path) = expression(scope, "{{ inventory_file }}") else { return false };
+    let Ok(file) = std::fs::File::open(path) else { return false };
+
+    let mut comments = std::io::BufReader::new(file).lines().map_while(Result::ok).take(10);
+    comments.any(|line| line.contains("# Cluster ") && IMPORTED.iter().any(|words| line.contains(words)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::cluster::tests::context;
+
+    #[test]
+    fn only_a_decision_of_the_user_is_a_takeover() {
+        let hosts = "etcd: { hosts: { a: { etcd_seq: 1 } }, vars: { etcd_cluster: etcd } }\n";
+        let refusal = |inventory: &str, extra: &[&str]| {
+            let dir = tempfile::tempdir().unwrap();
+            refusal(&context(dir.path(), inventory, extra).scope("a"), "Pigsty")
+        };
+
+        let text = refusal(hosts, &[]).unwrap();
+        assert!(text.contains("set up by Pigsty") && text.contains("quorate import a"), "{text}");
+        assert_eq!(refusal(hosts, &["etcd_keep=false"]), None);
+        assert_eq!(refusal(&format!("# Cluster etcd, as it was found running. More.\n{hosts}"), &[]), None);
+        assert_eq!(
+            refusal(&format!("# Cluster etcd, imported from its running members.\n{hosts}"), &[]),
+            None
+        );
+    }
+}
