@@ -6,7 +6,7 @@
 //!
 //! **Invariant:** synchronous and small: threads, no async runtime, rustls only with the feature `https`. Nothing here
 //! decides what the controller could decide (conditions, loops, retries, privilege escalation). When the connection
-//! ends, all jobs are killed, except async jobs and those with [`result_store::StoreRequest::ends`].
+//! ends, no job begins, and those that change the host finish ([`serve`]).
 //!
 //! Not here: copying the helper to a host (`crates/engine/connect`), templates, variables.
 

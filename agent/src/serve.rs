@@ -2,9 +2,8 @@
 //!
 //! In: requests. Out: replies, in the order in which they become ready. Each job runs on a separate thread.
 //!
-//! **Invariant:** when the input ends, all processes of the jobs are killed and the helper exits. Only jobs with
-//! [`quorate_protocol::result_store::StoreRequest::ends`], whose run continues over another connection, run to their end first. If a module
-//! panics, only its own task fails.
+//! **Invariant:** when the input ends, no further job begins. The helper exits as soon as the jobs that change the host have
+//! finished; `jobs` says which others it cancels. If a module panics, only its own task fails.
 //!
 //! Not here: the modules (`modules`), the format of messages (`protocol`).
 

@@ -522,7 +522,8 @@ pub fn watch_interrupts(run: &Arc<Run>) {
     std::thread::spawn(watch);
 }
 
-/// Sends SIGTERM to all descendants of this process, so that no module, lookup or connection outlives it.
+/// Sends SIGTERM to all descendants of this process, so that no module, lookup or connection outlives it. Only a package
+/// manager is left to finish.
 fn end_children() {
     use rustix::process::{Pid, Signal, kill_process};
     let mut parents = vec![std::process::id()];
@@ -534,6 +535,9 @@ fn end_children() {
         for task in tasks {
             let text = std::fs::read_to_string(task.path().join("children")).unwrap_or_default();
             for pid in text.split_whitespace().filter_map(|word| word.parse::<i32>().ok()) {
+                if quorate_system::process::must_finish(pid.unsigned_abs()) {
+                    continue;
+                }
                 parents.push(pid.unsigned_abs());
                 found.extend(Pid::from_raw(pid));
             }

@@ -19,6 +19,9 @@ const MAX_RUNNING: usize = 32;
 /// The stack size of a job's thread, in bytes.
 const STACK_BYTES: usize = 8 << 20;
 
+/// Modules that may take long, and leave nothing behind if they are cancelled.
+const STOPPED_AT_ONCE: [&str; 2] = ["get_url", "wait_for"];
+
 #[derive(Clone)]
 pub(crate) struct Jobs {
     shared: Arc<Shared>,
@@ -40,7 +43,7 @@ struct State {
     /// Waiting jobs, by the ID of the job that they wait for.
     waiting: BTreeMap<u64, Vec<(u64, Job)>>,
     running: HashMap<u64, Cancel>,
-    /// Running jobs that run to their end even if the connection ends ([`quorate_protocol::result_store::StoreRequest::ends`]).
+    /// Running jobs that run to their end even if the connection ends ([`must_end`]).
     must_end: HashSet<u64>,
     /// Whether each ended job has succeeded, for jobs with [`Job::after`].
     succeeded: HashMap<u64, bool>,
@@ -148,7 +151,7 @@ impl Jobs {
         }
     }
 
-    /// Kills the running jobs and starts no more. Returns when the jobs with [`quorate_protocol::result_store::StoreRequest::ends`] have ended.
+    /// Starts no more jobs, and cancels those that need not finish. Returns when the others have ended.
     pub(crate) fn stop(&self) {
         let mut state = self.shared.state();
         state.stopped = true;
@@ -204,11 +207,11 @@ impl Shared {
                 let Some((id, job)) = state.ready.pop_front() else { return };
                 let cancel = Cancel::default();
                 state.running.insert(id, cancel.clone());
-                if job.keep.as_ref().is_some_and(|keep| keep.ends) {
+                if must_end(&job) {
                     state.must_end.insert(id);
-                    if !std::mem::replace(&mut state.can_be_taken_over, true) {
-                        self.ended.notify_all();
-                    }
+                }
+                if is_continued(&job) && !std::mem::replace(&mut state.can_be_taken_over, true) {
+                    self.ended.notify_all();
                 }
                 (id, job, cancel)
             };
@@ -272,6 +275,23 @@ impl Shared {
             }
         }
     }
+}
+
+/// Whether the run of a job continues over another connection if this one ends.
+fn is_continued(job: &Job) -> bool {
+    job.keep.as_ref().is_some_and(|keep| keep.ends)
+}
+
+/// Whether a job that has begun finishes without its controller, so that no change stays half made.
+fn must_end(job: &Job) -> bool {
+    if is_continued(job) {
+        return true;
+    }
+    let Some(module) = quorate_module::catalogue::find(&job.module) else { return false };
+    let spec = module.spec();
+
+    // The next run continues from wherever a module for etcd has stopped, and must not find it still at work on a member.
+    !job.check && spec.collection != "quorate.etcd" && !STOPPED_AT_ONCE.contains(&spec.name)
 }
 
 fn skipped_after(before: u64) -> Dict {

@@ -99,27 +99,44 @@ fn waiting_jobs_can_be_withdrawn() {
     helper.finish();
 }
 
+/// Starts a script that creates `begun` in the folder, waits for `go`, and creates `ended`.
+fn start_waiting_script(helper: &mut Helper, id: u64, folder: &std::path::Path) {
+    let script = "touch begun; until [ -e go ]; do sleep 0.02; done; echo printed; touch ended";
+    helper.run(id, "shell", dict! {"_raw_params" => script, "chdir" => folder.display().to_string()}, None);
+    let has_begun = (0..2000).any(|_| {
+        std::thread::sleep(Duration::from_millis(10));
+        folder.join("begun").exists()
+    });
+    assert!(has_begun, "job {id} has not begun");
+}
+
 #[test]
-fn cancelling_and_disconnecting_kill_running_jobs() {
+fn cancelling_kills_a_running_job() {
     let mut helper = Helper::start();
     let dir = tempfile::tempdir().unwrap();
-    let start_job = |helper: &mut Helper, id: u64| {
-        let at = dir.path().join(id.to_string());
-        let script = format!("touch {0}.begun; sleep 60; touch {0}.ended", at.display());
-        helper.run(id, "shell", dict! {"_raw_params" => script}, None);
-        let has_begun = (0..2000).any(|_| {
-            std::thread::sleep(Duration::from_millis(10));
-            at.with_extension("begun").exists()
-        });
-        assert!(has_begun, "job {id} has not begun");
-        at.with_extension("ended")
-    };
-    let cancelled = start_job(&mut helper, 1);
+    start_waiting_script(&mut helper, 1, dir.path());
     helper.send(&Request::Cancel { id: 1 });
     assert_eq!(helper.next_result().1.get("msg").and_then(Value::as_str), Some("cancelled"));
-    let disconnected = start_job(&mut helper, 2);
     helper.finish();
-    assert!(!cancelled.exists() && !disconnected.exists(), "the helper has waited for a job");
+}
+
+#[test]
+fn without_its_controller_a_change_finishes_a_wait_ends_and_nothing_begins() {
+    let mut helper = Helper::start();
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    start_waiting_script(&mut helper, 1, dir.path());
+    helper.run(2, "file", dict! {"path" => path("next"), "state" => "touch"}, Some(1));
+    helper.run(3, "wait_for", dict! {"path" => path("never")}, None);
+
+    drop(helper.to.take());
+    let (id, result) = helper.next_result();
+    assert_eq!((id, result.get("msg").and_then(Value::as_str)), (3, Some("cancelled")));
+
+    std::fs::write(path("go"), "").unwrap();
+    helper.finish();
+    assert!(dir.path().join("ended").exists(), "the script was killed");
+    assert!(!dir.path().join("next").exists(), "a job has begun");
 }
 
 #[test]

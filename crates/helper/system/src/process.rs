@@ -5,6 +5,11 @@
 //!
 //! **Invariant:** a run returns when the program has ended, even if a daemon that it started still has its output open.
 
+mod output_files;
+
+pub use output_files::must_finish;
+
+use output_files::OutputFiles;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::ffi::OsString;
@@ -101,6 +106,7 @@ pub struct Command {
     input: Option<Vec<u8>>,
     timeout: Option<Duration>,
     umask: Option<u32>,
+    must_finish: bool,
 }
 
 /// The result of a program.
@@ -241,6 +247,13 @@ impl Command {
         self
     }
 
+    /// Lets the program finish once it has begun, even if the job is cancelled or this process ends. A package manager
+    /// that is killed leaves its database broken.
+    pub fn must_finish(mut self) -> Self {
+        self.must_finish = true;
+        self
+    }
+
     /// The arguments, as text for messages.
     pub fn display(&self) -> String {
         self.argv.iter().map(|arg| arg.to_string_lossy()).collect::<Vec<_>>().join(" ")
@@ -257,9 +270,12 @@ impl Command {
             return Err(CommandFailure::Cancelled);
         }
         let mut command = self.prepare()?;
+        let files = self.must_finish.then(|| OutputFiles::attach(&mut command)).transpose()?;
         let mut child = start(&mut command).map_err(CommandFailure::Start)?;
         let group = Pid::from_child(&child);
-        cancel.add_group(group);
+        if !self.must_finish {
+            cancel.add_group(group);
+        }
         // Becomes readable when the program ends. Kernels before 5.3 do not support it; then the state is checked every
         // 5 ms.
         let pidfd = rustix::process::pidfd_open(group, rustix::process::PidfdFlags::empty()).ok();
@@ -288,6 +304,9 @@ impl Command {
         let ended: std::process::ExitStatus = ended.map_err(|error: io::Error| CommandFailure::Io(error))?;
         if cancel.is_cancelled() {
             return Err(CommandFailure::Cancelled);
+        }
+        if let Some(files) = files {
+            files.read(&mut output)?;
         }
         output.rc = ended.code().unwrap_or_else(|| -ended.signal().unwrap_or(1));
         if output.dropped > 0 {
@@ -525,6 +544,30 @@ mod tests {
         std::thread::sleep(Duration::from_millis(50));
         cancel.cancel();
         assert!(matches!(waiting.join().unwrap(), Err(CommandFailure::Cancelled)));
+    }
+
+    #[test]
+    fn program_that_must_finish_outlasts_its_cancelled_job() {
+        let printing =
+            Command::new(["sh", "-c", "echo out; echo err >&2"]).must_finish().run_quietly().unwrap();
+        assert_eq!((printing.stdout_text().as_str(), printing.stderr_text().as_str()), ("out\n", "err\n"));
+
+        let dir = tempfile::tempdir().unwrap();
+        let script = "sh -c 'echo $PPID >new; mv new pid'; until [ -e go ]; do sleep 0.02; done; touch ended";
+        let command = Command::new(["sh", "-c", script]).directory(dir.path()).must_finish();
+        let cancel = Cancel::default();
+        let other = cancel.clone();
+        let running = std::thread::spawn(move || command.run(&other));
+        while !dir.path().join("pid").exists() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+
+        let pid = std::fs::read_to_string(dir.path().join("pid")).unwrap().trim().parse().unwrap();
+        let is_recognised = must_finish(pid);
+        cancel.cancel();
+        std::fs::write(dir.path().join("go"), "").unwrap();
+        assert!(matches!(running.join().unwrap(), Err(CommandFailure::Cancelled)));
+        assert!(dir.path().join("ended").exists() && is_recognised && !must_finish(std::process::id()));
     }
 
     #[test]

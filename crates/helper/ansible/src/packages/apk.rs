@@ -59,7 +59,7 @@ impl Module for Apk {
             Some((path, scratch))
         };
         let call = |words: &[&str], simulated: bool| -> Result<Output, Failure> {
-            let mut command = ctx.command([&program]);
+            let mut command = ctx.command([&program]).must_finish();
             if args.bool("no_cache") {
                 command = command.arg("--no-cache");
             }

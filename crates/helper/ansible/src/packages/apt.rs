@@ -258,7 +258,7 @@ impl Task<'_> {
             }
         }
         let _guard = PolicyRcD::set(self.args.int("policy_rc_d").filter(|_| !self.ctx.check))?;
-        let command = apt::command(self.ctx, argv.iter().map(String::as_str));
+        let command = apt::command(self.ctx, argv.iter().map(String::as_str)).must_finish();
         let output = apt::run_patiently(self.ctx, &command, self.lock_timeout())?;
         Ok(AptRun { shown: shown.join(" "), output })
     }
@@ -510,7 +510,9 @@ struct AptRun {
 
 impl AptRun {
     fn changes_nothing(&self) -> bool {
-        self.output.stdout_text().contains("\n0 upgraded, 0 newly installed, 0 to remove")
+        let printed = self.output.stdout_text();
+        printed.contains("\n0 upgraded, 0 newly installed, 0 to remove")
+            && !printed.contains(" not fully installed")
     }
 
     fn failure(&self, what: &str) -> Failure {

@@ -317,7 +317,8 @@ impl Task<'_> {
             .ctx
             .command([self.program.as_str(), answer])
             .args(self.options())
-            .args(words.iter().copied());
+            .args(words.iter().copied())
+            .must_finish();
         let timeout =
             Duration::from_secs(self.args.int("lock_timeout").unwrap_or(30).try_into().unwrap_or(0));
         let end = quorate_system::clock::deadline(timeout);

@@ -37,6 +37,11 @@ impl Package {
         )
     }
 
+    /// Whether its installation has stopped between unpacking and the end of its configuration.
+    pub fn is_unconfigured(&self) -> bool {
+        matches!(self.status.rsplit(' ').next(), Some("unpacked" | "half-configured"))
+    }
+
     /// Whether the host has files of the package, even if only its configuration.
     pub fn has_files(&self) -> bool {
         !self.status.is_empty() && !self.status.ends_with("not-installed")

@@ -122,7 +122,7 @@ impl Module for Pip {
         let compare = args.has("requirements") || sources;
         let before = if compare { Some(task.list(&pip)?.1.stdout) } else { None };
         let command = login::PipArguments::of(&argv[pip.len()..]).pass_to(task.command(&pip), ctx);
-        let output = ctx.run(&command)?;
+        let output = ctx.run(&command.must_finish())?;
         out += &output.stdout_text();
         err += &output.stderr_text();
         let nothing_there = output.rc == 1

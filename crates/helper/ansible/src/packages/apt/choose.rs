@@ -61,7 +61,20 @@ pub(super) fn select(ctx: &Ctx, args: &Args, specs: &[PackageSpec]) -> Result<Pa
         }
     }
     let rule = Rule { latest, only_upgrade: args.bool("only_upgrade") };
-    Ok(decide(&specs, rule, &offers, |name| version_of(&installed, name).map(str::to_owned)))
+    let mut selection = decide(&specs, rule, &offers, |name| version_of(&installed, name).map(str::to_owned));
+    add_unconfigured(&mut selection, &installed);
+    Ok(selection)
+}
+
+/// Adds the task's packages whose installation was interrupted. apt completes it, or says how to.
+fn add_unconfigured(selection: &mut PackageSelection, installed: &DpkgDatabase) {
+    for name in &selection.names {
+        let is_selected = selection.packages.iter().any(|word| word.split('=').next() == Some(name));
+        if let Some(package) = installed.get(name).filter(|package| package.is_unconfigured() && !is_selected)
+        {
+            selection.packages.push(format!("{name}={}", package.version));
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -245,7 +258,7 @@ pub(super) fn file_is_missing(ctx: &Ctx, args: &Args, path: &str) -> Result<bool
     if order.is_lt() && !args.bool("allow_downgrade") && !args.bool("force") {
         return Err(Failure::new("A later version is already installed"));
     }
-    Ok(order.is_ne() || args.bool("force"))
+    Ok(order.is_ne() || current.is_unconfigured() || args.bool("force"))
 }
 
 #[cfg(test)]
@@ -306,6 +319,20 @@ mod tests {
         ] {
             assert_eq!(outcome(task, rule, current), expected, "{task} with {current}");
         }
+    }
+
+    #[test]
+    fn packages_of_an_interrupted_installation_are_installed_again() {
+        let states = ["installed", "unpacked", "half-configured", "triggers-pending"];
+        let stanza = |state| {
+            format!("Package: {state}\nStatus: install ok {state}\nArchitecture: all\nVersion: 1\n\n")
+        };
+        let installed = DpkgDatabase::parse(&states.map(stanza).concat());
+        let names = states.map(str::to_owned).to_vec();
+
+        let mut selection = PackageSelection { packages: vec!["unpacked=2".into()], names, error: None };
+        add_unconfigured(&mut selection, &installed);
+        assert_eq!(selection.packages, ["unpacked=2", "half-configured=1"]);
     }
 
     #[test]
