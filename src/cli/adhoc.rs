@@ -94,8 +94,8 @@ fn adhoc(args: &Args, ansible: bool) -> Result<u8, CommandError> {
         if strict {
             let never = |_: &str, _: &[String]| false;
             let mut diags =
-                super::unknown_names::unknown_hosts(&inventory, "", std::slice::from_ref(&pattern), &never);
-            diags.extend(super::unknown_names::unknown_hosts(&inventory, "-l: ", &args.shape.limit, &never));
+                super::unknown_names::unknown_hosts(&project, "", std::slice::from_ref(&pattern), &never);
+            diags.extend(super::unknown_names::unknown_hosts(&project, "-l: ", &args.shape.limit, &never));
             if !diags.is_empty() {
                 let colour = project.look.colour;
                 return Err(CommandError::from_diags(status::CANNOT_START, &diags, colour));

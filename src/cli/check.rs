@@ -7,7 +7,7 @@
 
 pub(crate) mod files;
 mod members;
-mod names;
+pub(super) mod names;
 mod selection;
 pub(crate) mod tasks;
 mod values;

@@ -10,7 +10,7 @@ pub use output::start_live_view;
 pub(crate) use output::{
     is_under_runner, minimal_run, run_with_output, run_with_view, silent_run, stdout_callback,
 };
-pub(super) use resolved::roles_before_installation;
+pub(super) use resolved::{own_inventory, roles_before_installation};
 
 use super::error::CommandError;
 use quorate_connect::Pool;

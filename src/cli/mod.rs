@@ -23,12 +23,14 @@ mod man;
 pub(crate) mod plan;
 pub mod play;
 pub(crate) mod project;
+mod reachable;
 mod schema;
 pub(crate) mod short;
 mod suggestions;
 pub(crate) mod units;
 mod unknown_names;
 mod vault;
+mod widening;
 
 use command::commands;
 use error::CommandError;

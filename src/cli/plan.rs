@@ -104,6 +104,7 @@ fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
         &shape,
         false,
     )?;
+    super::widening::record(&project, &books, &args.tags, &shape);
     let filter = TagFilter::new(&args.tags, &args.skip_tags);
     let dry = dry_run(&project, &books, filter, None, &shape, colour, preview)?;
     // a playbook that waits for a confirmation changes nothing, so its plan would hide what is at stake

@@ -271,6 +271,7 @@ fn play(
         return listed.map(|code| (code, Vec::new()));
     }
     project.require_whole_inventory()?;
+    super::widening::record(&project, &books, &args.tags, &args.shape);
     if !ansible && !args.shape.lenient {
         let diags = super::check::errors_before_run(&project, &books, &filter);
         if !diags.is_empty() {

@@ -12,13 +12,15 @@
 
 use super::common::Project;
 use quorate_inventory::split_pattern;
+use quorate_looking::context::cluster::text;
+use quorate_planner::naming::Naming;
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{Play, TaskEntry};
 use quorate_playbook::program::{SlotContent, TagFilter};
 use quorate_run::Playbook;
 use quorate_run::compile::PlayCompiler;
 use quorate_value::{SourceFile, Span, Str, Value, str_of};
-use quorate_vars::{GUARD_VARIABLES, PlayVars, collect_roles};
+use quorate_vars::{GUARD_VARIABLES, PlayVars, TaskScope, collect_roles};
 use quorate_yaml::one_typo;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashSet};
@@ -106,7 +108,7 @@ pub(super) fn check(project: &Project, books: &[Playbook], selection: &RunSelect
     found
 }
 
-fn is_of_a_tool(name: &str) -> bool {
+pub(super) fn is_of_a_tool(name: &str) -> bool {
     OF_TOOLS.iter().any(|start| name.starts_with(start))
 }
 
@@ -178,7 +180,7 @@ impl Corpus {
 }
 
 /// Whether a text contains a name as a whole word. [`Corpus::add`] splits text into the same words.
-fn has_word(text: &str, name: &str) -> bool {
+pub(super) fn has_word(text: &str, name: &str) -> bool {
     let joins = |c: char| c.is_alphanumeric() || c == '_';
     text.match_indices(name).any(|(at, _)| {
         !text[..at].chars().next_back().is_some_and(joins)
@@ -544,14 +546,13 @@ impl<'a> KnownNames<'a> {
     }
 
     fn limit(&self, books: &[Playbook], parts: &[String], found: &mut Vec<Diag>) {
-        let inventory = self.project.shared.inventory();
         // such a play runs although the limit matches nothing, so that the run would look successful
         let mut plays = books.iter().flat_map(|book| &book.plays);
         let goes_beyond = plays.any(|play| play.vars.contains_key("quorate_beyond_limit"));
         let may_be_added = |name: &str, near: &[String]| {
             self.may_be_added(name, near) && (!goes_beyond || self.added_words.contains(name))
         };
-        found.extend(unknown_hosts(&inventory, "-l: ", parts, &may_be_added));
+        found.extend(unknown_hosts(self.project, "-l: ", parts, &may_be_added));
     }
 
     /// The error if `-l` matches hosts, but no host of any play. Such a run would do nothing, and would look
@@ -706,7 +707,7 @@ fn misspelled_connection_variable(name: &str) -> Option<&'static str> {
 /// An error for each part of the patterns that matches no host, except names for which `may_be_added` is true. `prefix`
 /// is a prefix of the message.
 pub(super) fn unknown_hosts(
-    inventory: &quorate_inventory::Inventory,
+    project: &Project,
     prefix: &str,
     parts: &[String],
     may_be_added: &dyn Fn(&str, &[String]) -> bool,
@@ -714,19 +715,44 @@ pub(super) fn unknown_hosts(
     let mut found = Vec::new();
     for part in parts.iter().flat_map(|part| split_pattern(part)).filter(|part| !part.starts_with('@')) {
         let plain = part.trim_start_matches(['!', '&']);
-        for nearest in unmatched(inventory, plain) {
-            if !may_be_added(plain, &nearest) {
-                let message = format!("{prefix}there is no host or group `{plain}`");
-                found.push(if std::path::Path::new(plain).is_file() {
-                    Diag::error("E0302", message)
-                        .help(format!("`{plain}` is a file: `quorate play {plain}` runs a playbook"))
-                } else {
-                    no_such_host(&message, nearest, Span::default(), !prefix.is_empty())
-                });
+        let missing = unmatched(&project.shared.inventory(), plain);
+        for mut nearest in missing.into_iter().filter(|nearest| !may_be_added(plain, nearest)) {
+            let message = format!("{prefix}there is no host or group `{plain}`");
+            if Path::new(plain).is_file() {
+                let help = format!("`{plain}` is a file: `quorate play {plain}` runs a playbook");
+                found.push(Diag::error("E0302", message).help(help));
+            } else if let Some(host) = host_of_member(project, plain) {
+                let note = format!("`{plain}` is the name of the etcd member on the host {host}");
+                found.push(Diag::error("E0302", message).note(note).help(format!("did you mean `{host}`?")));
+            } else {
+                nearest.retain(|near| !widens(&project.shared.inventory(), plain, near));
+                found.push(no_such_host(&message, nearest, Span::default(), !prefix.is_empty()));
             }
         }
     }
     found
+}
+
+/// The host that the inventory gives an etcd member of this name.
+fn host_of_member(project: &Project, name: &str) -> Option<Arc<str>> {
+    let inventory = project.shared.inventory();
+    let hosts: Vec<Arc<str>> = inventory.hosts().map(|id| inventory.host_name(id).clone()).collect();
+    drop(inventory);
+
+    hosts.into_iter().find(|host| {
+        let scope = TaskScope::new(&project.shared, &Arc::default(), host, None);
+        let naming = Naming::of(host, |variable| text(&scope, variable), |_| None);
+        text(&scope, "etcd_cluster").and_then(|cluster| naming.name(&cluster)).as_deref() == Some(name)
+    })
+}
+
+/// Whether a similar name is that of several hosts, while the typed one may have meant fewer: `etcd` for `etcd3`.
+fn widens(inventory: &quorate_inventory::Inventory, typed: &str, near: &str) -> bool {
+    let plain = |name: &str| name.to_lowercase().replace(['-', '_'], "");
+    let digits = |name: &str| name.replace(|c: char| !c.is_ascii_digit(), "");
+    let (word, group) = (plain(typed), plain(near));
+    let is_typo = one_typo(&word, &group) && !word.contains(&group) && digits(typed) == digits(near);
+    inventory.select(near).hosts.len() > 1 && word != group && !is_typo
 }
 
 /// The error at the inventory's line, if a shipped playbook names a group that is spelt differently there.

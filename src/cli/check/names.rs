@@ -94,7 +94,12 @@ fn place_of(name: &str, span: Span) -> Span {
 }
 
 /// Adds the names that the templates of a node read, each with the place where it is read first.
-fn add_reads(engine: &Engine, node: &Node, condition: bool, out: &mut BTreeMap<String, Span>) {
+pub(in crate::cli) fn add_reads(
+    engine: &Engine,
+    node: &Node,
+    condition: bool,
+    out: &mut BTreeMap<String, Span>,
+) {
     if let Some(text) = node.as_text() {
         let compiled = match (text.is_template(), condition) {
             (true, _) => engine.compile(text),

@@ -160,13 +160,25 @@ fn sources(
 /// `/etc/ansible/hosts`, as in Ansible, or else `inventory.yml` (or `.yaml`, `.ini`, or a folder `inventory`) in the
 /// working directory, or else beside the playbook.
 fn default_inventory(playbook_dir: &Path, cwd: &Path) -> Option<String> {
-    let mut candidates = vec![PathBuf::from("/etc/ansible/hosts")];
-    for dir in [cwd, playbook_dir] {
-        for name in ["inventory.yml", "inventory.yaml", "inventory.ini", "inventory"] {
-            candidates.push(dir.join(name));
-        }
-    }
+    let of_machine = Some("/etc/ansible/hosts".to_owned()).filter(|path| Path::new(path).exists());
+    of_machine.or_else(|| inventory_in(cwd)).or_else(|| inventory_in(playbook_dir))
+}
+
+fn inventory_in(folder: &Path) -> Option<String> {
+    let candidates =
+        ["inventory.yml", "inventory.yaml", "inventory.ini", "inventory"].map(|name| folder.join(name));
     candidates.into_iter().find(|path| path.exists()).map(|path| path.display().to_string())
+}
+
+/// The inventory sources that a folder gives to the commands that run in it. It gives none if the environment or the
+/// settings of the user name them.
+pub(in crate::cli) fn own_inventory(folder: &Path) -> Vec<String> {
+    let Ok(settings) = Settings::load(&quorate_playbook::environment, folder) else { return Vec::new() };
+    match settings.source("DEFAULT_HOST_LIST") {
+        SettingSource::Default => Vec::from_iter(inventory_in(folder)),
+        SettingSource::File(file) if file.parent() == Some(folder) => settings.list("DEFAULT_HOST_LIST"),
+        _ => Vec::new(),
+    }
 }
 
 /// The roles of a project's copy of the playbooks, for commands that run in another folder, without its `ansible.cfg`.

@@ -100,6 +100,11 @@ impl Limit {
         }
         Ok(Limit { patterns })
     }
+
+    /// Whether it has no pattern, or a `!` without one, as after an unset variable of the shell. Neither restricts anything.
+    pub fn lacks_name(&self) -> bool {
+        self.patterns.is_empty() || self.patterns.iter().any(|pattern| pattern == "!")
+    }
 }
 
 /// Splits a text into patterns: at commas if it has any; otherwise at colons outside brackets, unless the text is an

@@ -213,6 +213,8 @@ pub struct SharedVars {
     pub loader: OnceLock<Arc<Loader>>,
     /// `-e`.
     pub extra: Arc<Dict>,
+    /// Likely mistakes in the command line that make the run reach further than it was meant to, each with its cure.
+    pub widening_mistakes: OnceLock<Vec<String>>,
     /// Vault passwords.
     pub vault: quorate_vault::VaultSecrets,
     /// Decrypted values of `!vault` in YAML. Decryption takes milliseconds, and templates read variables often.
@@ -254,6 +256,7 @@ impl SharedVars {
             engine,
             loader: OnceLock::new(),
             extra,
+            widening_mistakes: OnceLock::new(),
             vault,
             opened: RwLock::default(),
             plugins,
