@@ -9,7 +9,7 @@ use super::identity::{Identity, identify};
 use super::{Allowed, ELECTION_TIMEOUT, Guard, POLL_INTERVAL, TRANSIENT_TIMEOUT, is_unsettled, record};
 pub use quorate_etcd::guard::Intent;
 use quorate_etcd::guard::{Approval, Question, check_intent};
-use quorate_etcd::{Claims, Observation, RefusalReason, SeenMember};
+use quorate_etcd::{Claims, MemberCondition, Observation, RefusalReason, SeenMember, TargetMember};
 use quorate_journal::forecast::{Forecast, MemberChange, MemberDowntime};
 use quorate_looking::EtcdCall;
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
@@ -78,6 +78,11 @@ impl Guard {
 
         let began = Instant::now();
         let (members, mut seen) = members_on(context, cluster, reach, intent, hosts).await?;
+        if intent == Intent::Purge {
+            let mistakes = context.run.shared.widening_mistakes.get().map_or(&[][..], Vec::as_slice);
+            refuse_mistaken_purge(mistakes, &members, &seen)?;
+        }
+
         loop {
             reach.add_cuts(&mut seen).await;
             cluster_lock.state().seen = Some(seen.clone());
@@ -136,6 +141,29 @@ async fn members_on(
         }
     }
     Ok((members, seen))
+}
+
+/// Refuses to purge a member that runs, or may run, if the command line has likely mistakes.
+fn refuse_mistaken_purge(
+    mistakes: &[String],
+    hosts: &[String],
+    seen: &Observation,
+) -> Result<(), RefusedStep> {
+    let may_run = |host: &String| {
+        let member = seen.find(&TargetMember::host(host));
+        member.is_none_or(|it| !matches!(it.condition, MemberCondition::Down | MemberCondition::Unstarted))
+    };
+    if mistakes.is_empty() || !hosts.iter().any(may_run) {
+        return Ok(());
+    }
+
+    let message = format!(
+        "{}: cluster {} runs there, and the command looks like a mistake. {}",
+        Intent::Purge.describe(hosts),
+        seen.cluster,
+        mistakes.join(". ")
+    );
+    Err(RefusedStep::of("E0314", message, Vec::new()))
 }
 
 /// Records a purge for the plan, since its steps will not come to the guard.
