@@ -9,6 +9,12 @@
   etcd_info:
   register: etcd_alarms
 
+- name: Check that the members can be asked
+  ansible.builtin.assert:
+    that: etcd_alarms.unknown == ''
+    fail_msg: "the state of cluster {{ etcd_cluster }} is unknown: {{ etcd_alarms.unknown }}. Nothing was changed"
+    quiet: true
+
 - name: Check that the cluster answers
   ansible.builtin.assert:
     that: etcd_alarms.quorum

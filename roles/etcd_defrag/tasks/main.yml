@@ -10,6 +10,12 @@
   etcd_info:
   register: etcd_before
 
+- name: Check that the members can be asked
+  ansible.builtin.assert:
+    that: etcd_before.unknown == ''
+    fail_msg: "the state of cluster {{ etcd_cluster }} is unknown: {{ etcd_before.unknown }}. Nothing was changed"
+    quiet: true
+
 - name: Check that the cluster answers
   ansible.builtin.assert:
     that: etcd_before.members | length > 0

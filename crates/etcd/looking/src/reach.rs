@@ -318,6 +318,25 @@ impl ClusterConnections {
     }
 }
 
+/// Why the members could not be asked, if that is all that speaks against a quorum. `trouble` is that of
+/// [`ClusterConnections`].
+pub fn why_unknown(seen: &Observation, trouble: Option<&str>) -> Option<String> {
+    let conditions = || seen.members.iter().map(|member| &member.condition);
+    if seen.commits() || conditions().any(|it| matches!(it, MemberCondition::NotServing(_))) {
+        return None;
+    }
+
+    let rejection = conditions().find_map(|it| match it {
+        MemberCondition::Tls(why) => Some(format!("TLS: {why}")),
+        MemberCondition::Denied(why) => Some(format!("etcd demands a login: {why}")),
+        _ if seen.is_denied => Some("etcd demands a login".to_owned()),
+        _ => None,
+    });
+    let is_unasked =
+        rejection.is_some() || conditions().any(|it| matches!(it, MemberCondition::Unreachable(_)));
+    trouble.filter(|_| is_unasked).map(str::to_owned).or(rejection)
+}
+
 /// In a preview, what the members have answered.
 fn memory(context: Option<&EtcdContext>) -> Option<&Memory> {
     context.and_then(Preview::of).map(Preview::members)

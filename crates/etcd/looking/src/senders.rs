@@ -55,6 +55,8 @@ impl Sender {
         });
         let mut why = if let Some(host) = host {
             format!("{host} is not a member of the cluster")
+        } else if let Some(why) = crate::reach::why_unknown(seen, reach.trouble.as_deref()) {
+            format!("cannot ask the members ({why}): {}", seen.members_line(Instant::now()))
         } else {
             let trouble = reach.trouble.as_ref().map(|text| format!(" ({text})")).unwrap_or_default();
             format!("no member answers{trouble}: {}", seen.members_line(Instant::now()))

@@ -188,6 +188,13 @@ impl<'a> EtcdSession<'a> {
 
     pub fn without_quorum(&self, seen: &Observation) -> TaskFailure {
         let line = seen.members_line(Instant::now());
+        if let Some(why) = crate::reach::why_unknown(seen, self.reach.trouble.as_deref()) {
+            let name = self.cluster.name();
+            return TaskFailure::action(format!(
+                "the state of cluster \"{name}\" is unknown ({why}): {line}"
+            ));
+        }
+
         let trouble = self.reach.trouble.as_ref().map(|text| format!(" ({text})")).unwrap_or_default();
         TaskFailure::action(format!(
             "no quorum of cluster \"{}\" answers{trouble}: {line}",

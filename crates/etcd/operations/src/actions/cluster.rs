@@ -103,6 +103,7 @@ fn cluster_result(cluster: &Cluster, seen: &Observation, trouble: Option<&str>) 
     why.extend(trouble.map(str::to_owned));
     dict! {
         "changed" => false, "live" => live, "cluster_id" => cluster_id, "cluster_ids" => Value::list(ids),
+        "unknown" => quorate_looking::reach::why_unknown(seen, trouble).unwrap_or_default(),
         "leader" => seen.leader.filter(|_| live).map(|id| id.to_string()).unwrap_or_default(),
         "members" => Value::list(listed), "quorum" => seen.commits(), "alarms" => seen.alarm_lines().iter().map(Value::from).collect::<Value>(), "why" => why.iter().map(Value::from).collect::<Value>(),
     }
