@@ -124,13 +124,14 @@ fn check(args: &Args) -> Result<u8, CommandError> {
         );
     }
     sort_and_dedup(&mut found.diags);
+    let is_unread = |path: &PathBuf| path.is_dir() || kind(path) == ProjectFileKind::Other;
     if found.playbooks + found.roles + found.inventories == 0
         && found.diags.is_empty()
-        && named.iter().all(|path| path.is_dir())
+        && named.iter().all(is_unread)
     {
         let folders: Vec<String> = named.iter().map(|path| format!("`{}`", path.display())).collect();
         return Err(CommandError::start(format!(
-            "nothing to check in {}: no playbook, role or inventory was found",
+            "nothing to check in {}: no playbook, role or inventory was found. To check an inventory of any name, pass it with -i",
             folders.join(", ")
         )));
     }

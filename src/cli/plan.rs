@@ -253,14 +253,22 @@ pub(super) fn dry_run(
             let playbooks = paths.iter().map(|path| file_name(path)).collect();
             let plan =
                 Planned { playbooks, is_shipped: is_shipped(&paths), items: &items, forecast: &forecast };
-            for (cluster, now) in super::play::closing::observe(project, &run).await {
-                summary.add_cluster(&crate::cli::etcd::clusters::context(&run), &cluster, &now, &plan);
+            for now in super::play::closing::observe(project, &run).await {
+                summary.add_cluster(
+                    &crate::cli::etcd::clusters::context(&run),
+                    &now.cluster,
+                    &now.seen,
+                    &plan,
+                );
             }
         }
         run.etcd.close().await;
         run.pool.close().await;
         if run.is_interrupted() {
             return Err(CommandError::new(status::INTERRUPTED, "interrupted; nothing was changed"));
+        }
+        if !runner.met_hosts && !shape.lenient && books.iter().any(|book| !book.plays.is_empty()) {
+            return Err(super::play::no_host_matches(project));
         }
         let quorum = forecast.clusters().iter().flat_map(quorate_journal::forecast::quorum).collect();
         Ok(DryRun { recording, items, status, quorum, summary, confirm })

@@ -418,11 +418,7 @@ async fn run_to_end(
         let plays = books.iter().any(|book| !book.plays.is_empty());
         if plays && !runner.met_hosts && (is_job || !ansible) && !args.shape.lenient && !run.is_interrupted()
         {
-            super::project::warn_of_half_an_environment(&project.shared.options.sources);
-            let why = common::without_inventory(project).unwrap_or_else(|| {
-                    "no play matches a host in the inventory; nothing was run\n`quorate inventory --graph` shows the inventory; with --lenient this is a warning".to_owned()
-                });
-            code = CommandError::start(why).report(false);
+            code = no_host_matches(project).report(false);
         }
     }
     let summary = run.summary.take();
@@ -467,6 +463,14 @@ async fn run_to_end(
     }
     resume::end_journal(&run, code, &runner.recap, ansible || (progress.is_some() && args.is_operation));
     Ok((code, summary.confirm))
+}
+
+/// The error of a run in which no play had a host.
+pub(super) fn no_host_matches(project: &Project) -> CommandError {
+    super::project::warn_of_half_an_environment(&project.shared.options.sources);
+    CommandError::start(common::without_inventory(project).unwrap_or_else(|| {
+        "no play matches a host in the inventory; nothing was run\n`quorate inventory --graph` shows the inventory; with --lenient this is a warning".to_owned()
+    }))
 }
 
 /// Runs playbooks until one fails. The status is that of the command, not that of the hosts.

@@ -80,7 +80,8 @@ pub(crate) fn kind_of(path: &Path, text: &str) -> ProjectFileKind {
         let hosts = path.file_name().is_some_and(|name| name == "hosts");
         let script = text.starts_with("#!");
         let listed = ini && in_inventory && !script && !text.is_empty();
-        return if listed || (hosts && text.contains('[')) {
+        return if listed || (hosts && text.contains('[')) || (ini && !script && is_ini_inventory(path, text))
+        {
             ProjectFileKind::Inventory
         } else {
             ProjectFileKind::Other
@@ -95,6 +96,23 @@ pub(crate) fn kind_of(path: &Path, text: &str) -> ProjectFileKind {
         None => {}
     }
     by_content(text, in_inventory)
+}
+
+/// Whether a file has the name of an inventory in the INI format, or a line that the settings of other programs lack.
+fn is_ini_inventory(path: &Path, text: &str) -> bool {
+    let has_usual_name = path.ends_with("hosts.ini") || path.ends_with("inventory.ini");
+    let is_of_groups = |line: &str| {
+        let line = line.trim();
+        line.starts_with('[') && (line.ends_with(":vars]") || line.ends_with(":children]"))
+    };
+    let is_host = |line: &str| {
+        let mut words = line.split_whitespace();
+        let is_name = words.next().is_some_and(|word| !word.contains(['=', '#', ';']));
+        let is_known = |word: &str| word.starts_with("ansible_") || word.starts_with("etcd_");
+        is_name && words.next().is_some_and(|word| word.contains('=') && is_known(word))
+    };
+    let has_sections = text.lines().any(|line| line.starts_with('['));
+    has_usual_name || (has_sections && text.lines().any(|line| is_of_groups(line) || is_host(line)))
 }
 
 /// The kind of a YAML file by its lines. It need not parse, because an editor may send half-written text.
@@ -208,6 +226,10 @@ mod tests {
             ("inventories/group_vars/etcd.yml", "a: 1\n", ProjectFileKind::Vars),
             ("vars/x.yml", "a: 1\n", ProjectFileKind::Yaml),
             ("compose.yml", "services:\n  a:\n    image: b\n", ProjectFileKind::Yaml),
+            ("hosts.ini", "a\n", ProjectFileKind::Inventory),
+            ("prod.ini", "[etcd]\na\n[etcd:vars]\nb=1\n", ProjectFileKind::Inventory),
+            ("staging", "[etcd]\na etcd_seq=1\n", ProjectFileKind::Inventory),
+            ("tox.ini", "[testenv:docs]\ndeps = ansible_lint==1\n", ProjectFileKind::Other),
             ("README", "text", ProjectFileKind::Other),
         ] {
             assert_eq!(kind_of(Path::new(path), text), kind, "{path} {text:?}");

@@ -5,7 +5,7 @@ use crate::cli::etcd::clusters;
 use crate::cli::status;
 use quorate_etcd::Observation;
 use quorate_looking::context::cluster::Cluster;
-use quorate_looking::reach::ClusterConnections;
+use quorate_looking::reach::{ClusterConnections, Fallback, why_unknown};
 use quorate_operations::EtcdRun;
 use quorate_report::progress::Progress;
 use quorate_report::{DefaultCallback, Event, EventSink as _, Recap, RunningSteps, ShortView};
@@ -42,8 +42,16 @@ pub(super) fn print_recap(project: &Project, recap: &Recap) {
     DefaultCallback::new(project.look, project.output).event(&Event::Finished(recap.clone()).sanitize());
 }
 
+/// A cluster after a run.
+pub(in crate::cli) struct ObservedCluster {
+    pub(in crate::cli) cluster: Cluster,
+    pub(in crate::cli) seen: Observation,
+    /// Why members may not answer although they are healthy.
+    trouble: Option<String>,
+}
+
 /// The present state of the clusters that a run has worked on.
-pub(in crate::cli) async fn observe(project: &Project, run: &EtcdRun) -> Vec<(Cluster, Observation)> {
+pub(in crate::cli) async fn observe(project: &Project, run: &EtcdRun) -> Vec<ObservedCluster> {
     let names = run.running.get().map(|running| running.cluster_names()).unwrap_or_default();
     if names.is_empty() {
         return Vec::new();
@@ -52,9 +60,9 @@ pub(in crate::cli) async fn observe(project: &Project, run: &EtcdRun) -> Vec<(Cl
     let all = clusters::selected(project, &context, &[]).unwrap_or_default().into_iter().map(|it| it.cluster);
     let observed =
         all.filter(|cluster| names.iter().any(|name| name == cluster.name())).map(async |cluster| {
-            let mut reach = ClusterConnections::new(&context, &cluster, None);
+            let mut reach = ClusterConnections::new(&context, &cluster, None).or(Fallback::Hosts);
             let seen = reach.observe().await;
-            (cluster, seen)
+            ObservedCluster { cluster, seen, trouble: reach.trouble }
         });
     futures::future::join_all(observed).await
 }
@@ -67,7 +75,7 @@ pub(super) async fn sentence(project: &Project, run: &EtcdRun, progress: &Progre
     }
     let mut states = progress.states();
     if states.is_empty() || code != status::DONE {
-        states = observe(project, run).await.iter().map(|(cluster, seen)| state(cluster, seen)).collect();
+        states = observe(project, run).await.iter().map(state).collect();
     }
     let verdict = match (code, progress.has_changed()) {
         (status::DONE, true) => "done",
@@ -83,8 +91,11 @@ pub(super) async fn sentence(project: &Project, run: &EtcdRun, progress: &Progre
     }
 }
 
-fn state(cluster: &Cluster, seen: &Observation) -> String {
+fn state(ObservedCluster { cluster, seen, trouble }: &ObservedCluster) -> String {
     let (name, count) = (cluster.name(), seen.count_voters(cluster.policy.max_lag));
+    if let Some(why) = why_unknown(seen, trouble.as_deref()) {
+        return format!("the state of cluster {name} is unknown: {why}");
+    }
     if !seen.anyone_answers() {
         return format!("no member of cluster {name} answers");
     }

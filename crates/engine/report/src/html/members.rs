@@ -47,7 +47,7 @@ fn running_task(run: &RunRecord, at: u64) -> String {
 /// How many more voters the cluster can lose, or that it has no quorum.
 fn quorum_margin(seen: &ClusterSample) -> String {
     if seen.members.is_empty() {
-        return "NO QUORUM: no member answered".into();
+        return "UNKNOWN: no member could be asked".into();
     }
     if seen.starting {
         return format!("starting: {} of {} voters", seen.healthy, seen.voters);
@@ -75,7 +75,8 @@ fn describe_lowest_point(states: &[&ClusterSample]) -> String {
         return format!("All voters were healthy {since}.");
     }
     if low.members.is_empty() {
-        return "At the lowest point, no member answered: the cluster had no quorum.".into();
+        return "At the lowest point, no member could be asked, so the state of the cluster is unknown."
+            .into();
     }
     format!(
         "At the lowest point, {} of {} voters were healthy ({} needed): {}.",
