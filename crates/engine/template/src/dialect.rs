@@ -27,6 +27,15 @@ pub enum Dialect {
     Native,
 }
 
+/// What a lookup or a filter does only in some releases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OlderRule {
+    /// For `nested` and `together`, a term that is no collection is one element.
+    SingleTerms,
+    /// `bool` and `from_yaml_all` return null for null.
+    NullPassesFilters,
+}
+
 /// Whether [`Dialect::Text`] tries to read a text as a literal.
 fn looks_like_literal(text: &str) -> bool {
     (text.starts_with(['[', '{']) && !text.starts_with("{{")) || matches!(text, "True" | "False")

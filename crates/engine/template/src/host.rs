@@ -268,6 +268,12 @@ pub trait Surroundings {
         let _ = at;
     }
 
+    /// Whether the project's release has this rule. It is asked only where that makes a difference.
+    fn follows(&self, rule: crate::OlderRule) -> bool {
+        let _ = rule;
+        false
+    }
+
     /// Called if an older dialect takes a variable as undefined because a part of it is.
     fn undefined_part(&self) {}
 

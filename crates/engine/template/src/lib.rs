@@ -52,7 +52,7 @@ mod random;
 mod rt;
 
 pub use analysis::TemplateReads;
-pub use dialect::Dialect;
+pub use dialect::{Dialect, OlderRule};
 pub use engine::{Engine, EngineOptions, Template};
 pub use error::{Error, ErrorOrigin, PluginKind, Result, TemplateErrorKind, TemplatePosition};
 pub use filters::{password_hashed, salt_length};

@@ -5,8 +5,8 @@ use super::{TaskScope, lookups, specified};
 use quorate_playbook::settings::Settings;
 use quorate_playbook::settings::release::Change;
 use quorate_template::{
-    Caller, Dialect, Engine, Error, FileAccess, LookupCall, Notice, RenderContext, Result, Surroundings,
-    TemplateErrorKind, TemplateSource, TemplateSyntax, Var,
+    Caller, Dialect, Engine, Error, FileAccess, LookupCall, Notice, OlderRule, RenderContext, Result,
+    Surroundings, TemplateErrorKind, TemplateSource, TemplateSyntax, Var,
 };
 use quorate_value::{Dict, FileId, Span, Str, Value, dict};
 use std::cell::Cell;
@@ -77,6 +77,17 @@ impl Surroundings for Controller<'_> {
 
     fn may_differ(&self, at: Span) {
         self.may_differ.set(self.may_differ.get().or(Some(at)));
+    }
+
+    fn follows(&self, rule: OlderRule) -> bool {
+        let change = match rule {
+            OlderRule::SingleTerms => Change::SingleTerms,
+            OlderRule::NullPassesFilters => Change::NullPassesFilters,
+        };
+        if self.is_trial {
+            return self.scope.follows(change);
+        }
+        self.scope.meets(change, self.scope.task_span())
     }
 
     fn undefined_part(&self) {
@@ -328,7 +339,8 @@ fn with_context<T: Clone + Into<Value>>(
             let is_part = older_world.has_undefined_part.get();
             scope.warn_of(if is_part { Change::UndefinedParts } else { Change::ResultsAreText }, at);
         }
-        (Err(error), _) if scope.wants_cure() && older().is_some() => {
+        // A read of another host's variable may have come too early, and succeed by now in any dialect.
+        (Err(error), _) if scope.wants_cure() && older().is_some() && is_repeatable() => {
             scope.name_cure(place_of(error).unwrap_or_else(|| scope.task_span()));
         }
         _ => {}

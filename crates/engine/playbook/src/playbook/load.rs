@@ -2074,8 +2074,8 @@ pub fn is_reserved(name: &str) -> bool {
     ];
     let keyword =
         TASK_KEYS.contains(&name) || PLAY_KEYS.contains(&name) || InheritedKeyword::named(name).is_some();
-    // As in Ansible, these two are not reserved.
-    (keyword && !matches!(name, "vars" | "gather_subset"))
+    // As in Ansible, these are not reserved.
+    (keyword && !matches!(name, "vars" | "gather_subset" | "user"))
         || matches!(name, "block" | "rescue" | "always" | "with_")
         || FUNCTIONS.contains(&name)
 }

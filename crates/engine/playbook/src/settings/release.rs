@@ -61,6 +61,10 @@ impl Release {
 
     /// Whether it differs from [`Release::USUAL`] in this way.
     pub fn has(self, change: Change) -> bool {
+        // The last patch level of 2.16 has the filters of 2.19.
+        if change == Change::NullPassesFilters && self.minor == 16 && self.patch >= 20 {
+            return false;
+        }
         let row = change.row();
         row.until.is_some_and(|last| self.minor <= last) || row.since.is_some_and(|first| self.minor >= first)
     }
@@ -149,6 +153,12 @@ changes! {
     BooleanFacts Some(18), None,
         "`set_fact` turns the words true, false, yes and no into booleans",
         "they stay text, which counts as true";
+    SingleTerms Some(18), None,
+        "a text, a number or null among the lists of `with_nested` and `with_together` is one element",
+        "a text is the list of its letters, and the others are errors";
+    NullPassesFilters Some(18), None,
+        "the filters `bool` and `from_yaml_all` return null for null, except in 2.16.20",
+        "they return false and an empty list";
     FirstFoundInFiles Some(18), None,
         "the lookup `first_found` also searches `files`",
         "it does so only in `with_first_found`";

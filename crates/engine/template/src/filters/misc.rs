@@ -3,6 +3,7 @@
 use super::sequence::flag;
 use super::{Filter, filter};
 use crate::dates::DateTime;
+use crate::dialect::OlderRule;
 use crate::error::{Error, Result};
 use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::host::EncryptRequest;
@@ -34,6 +35,7 @@ fn bool(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("to_bool", ["value"], 1)?;
     let value = value.unwrap_or(V::Null);
     let known = match &value {
+        V::Null if vm.ctx.world.follows(OlderRule::NullPassesFilters) => return Ok(V::Null),
         V::Bool(flag) => Some(*flag),
         V::Str(text) => match text.to_lowercase().as_str() {
             "yes" | "on" | "1" | "true" => Some(true),
@@ -126,7 +128,6 @@ fn quote(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("quote", ["a"], 1)?;
     match value.unwrap_or(V::Null) {
         V::Null => Ok(V::str("''")),
-        V::List(_) if !vm.is_older() => Err(Error::runtime("quote() requires a string, not a list")),
         value => Ok(V::text(quorate_value::quote::shell(&vm.to_text(&value)?))),
     }
 }

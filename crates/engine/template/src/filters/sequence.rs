@@ -534,8 +534,8 @@ fn sum(vm: &Vm, args: ArgValues) -> Result<V> {
 
 fn unique(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value, case, attribute] = args.bind("unique", ["a", "case_sensitive", "attribute"], 1)?;
-    let asked = case.as_ref().is_some_and(|c| !matches!(c, V::Null))
-        || attribute.as_ref().is_some_and(|a| !matches!(a, V::Null));
+    let asked =
+        matches!(case, Some(V::Bool(false))) || attribute.as_ref().is_some_and(|a| !matches!(a, V::Null));
     // Ansible passes `false` if the argument is missing
     let case = flag(vm, case, false)?;
     let path = attribute.filter(|a| !matches!(a, V::Null)).map(|a| AttributePath::of(vm, &a)).transpose()?;

@@ -2,6 +2,7 @@
 
 use super::sequence::flag;
 use super::{Filter, filter};
+use crate::dialect::OlderRule;
 use crate::error::{Error, Result};
 use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::methods::integer_argument;
@@ -367,6 +368,7 @@ fn from_yaml(vm: &Vm, args: ArgValues) -> Result<V> {
 fn from_yaml_all(vm: &Vm, args: ArgValues) -> Result<V> {
     let [value] = args.bind("from_yaml_all", ["data"], 1)?;
     match value.unwrap_or(V::Null) {
+        V::Null if vm.ctx.world.follows(OlderRule::NullPassesFilters) => Ok(V::Null),
         V::Null => Ok(V::list(Vec::new())),
         V::Str(text) => {
             let documents = quorate_yaml::parse_all_with(&text, FileId::default(), UNTRUSTED)

@@ -1,5 +1,6 @@
 //! Lookups that only need variables and their arguments.
 
+use crate::dialect::OlderRule;
 use crate::error::{Error, Result};
 use crate::eval::{Frame, Vm};
 use crate::filters::{cartesian, number::parse_int};
@@ -139,19 +140,38 @@ fn indexed_items(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
 }
 
 fn columns(vm: &Vm, terms: &[V]) -> Result<Vec<Vec<V>>> {
-    terms.iter().map(|term| vm.iterate(term)).collect()
+    let column = |term: &V| match term {
+        V::Str(text) if vm.ctx.world.follows(OlderRule::SingleTerms) => Ok(vec![trimmed(text)]),
+        V::Null | V::Bool(_) | V::Int(_) | V::Big(_) | V::Float(_)
+            if vm.ctx.world.follows(OlderRule::SingleTerms) =>
+        {
+            Ok(vec![term.clone()])
+        }
+        _ => vm.iterate(term),
+    };
+    terms.iter().map(column).collect()
+}
+
+fn trimmed(text: &Str) -> V {
+    if text.trim().len() == text.len() {
+        return V::Str(text.clone());
+    }
+    let rest = Str::new(text.trim());
+    V::Str(if text.is_secret() { rest.secret() } else { rest })
 }
 
 fn nested(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
     if terms.is_empty() {
         return Err(Error::runtime("with_nested requires at least one element in the nested list"));
     }
-    // lists in a row are flattened, by one level if there is one term, otherwise by two
+    // Lists in a row are flattened by two levels. The element of an only term is taken apart even if it is a text or a mapping.
     let mut rows = cartesian(&columns(vm, terms)?)?;
     for row in &mut rows {
-        for _ in 0..terms.len().min(2) {
-            *row = one_level(vm, row)?;
-        }
+        let parts = match &row[..] {
+            [only @ (V::Str(_) | V::Dict(_))] => vm.iterate(only)?,
+            _ => one_level(vm, row)?,
+        };
+        *row = one_level(vm, &parts)?;
     }
     Ok(rows.into_iter().map(V::list).collect())
 }
@@ -172,11 +192,11 @@ fn together(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
     }
     let columns = columns(vm, terms)?;
     let longest = columns.iter().map(Vec::len).max().unwrap_or(0);
-    Ok((0..longest)
-        .map(|row| {
-            V::list(columns.iter().map(|column| column.get(row).cloned().unwrap_or(V::Null)).collect())
-        })
-        .collect())
+    let row = |at: usize| {
+        let cells: Vec<V> = columns.iter().map(|column| column.get(at).cloned().unwrap_or(V::Null)).collect();
+        one_level(vm, &cells).map(V::list)
+    };
+    (0..longest).map(row).collect()
 }
 
 fn random_choice(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
