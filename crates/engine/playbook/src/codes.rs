@@ -26,7 +26,7 @@ pub const CODES: &[Code] = &[
     ("E0112", "The name of an import depends on a host. Imports are read before any host is known.", "Use `include_tasks` or `include_role`, or set the variable with -e."),
     ("E0120", "An entry of `roles` has no role name.", "Write the name, or `role: name` with its parameters."),
     ("E0121", "The role was not found.", "Check its name, `roles/` beside the playbook, and `roles_path` (`quorate config dump`)."),
-    ("E0122", "A role depends on itself, directly or through other roles.", "Remove one of the dependencies from meta/main.yml."),
+    ("E0122", "A role depends on itself, directly or through other roles, or `include_role` has nested 500 roles.", "Remove one of the dependencies from meta/main.yml."),
     ("E0123", "A role does not have this file, or the file has the wrong content.", "Check `tasks_from`, `vars_from` and similar options."),
     ("E0124", "`import_role` and `include_role` need the name of a role.", "Write `name: ROLE` below it."),
     ("E0125", "An import or include has an unknown option.", "To set keywords for its tasks, write them next to the import or include, or below `apply`."),

@@ -112,6 +112,8 @@ pub struct LoadContext {
     pub role_dir: Option<PathBuf>,
     /// The roles that contain the tasks, outermost first.
     pub parents: Vec<Arc<RoleUse>>,
+    /// How many of `parents` were already running when a dynamic include led to these tasks.
+    pub running_parents: usize,
     /// Variables that static names can use, nearest first.
     pub vars: Vec<Arc<Dict>>,
     /// Whether these are handlers.
@@ -865,9 +867,7 @@ impl Loader {
                 .did_you_mean(name, self.role_names(around)));
         };
         let name = full.as_deref().unwrap_or(name);
-        if around.parents.len() > 50 || around.parents.iter().filter(|p| p.role.path == path).count() > 20 {
-            return Err(Diag::error("E0122", format!("role '{name}' depends on itself")).at(span));
-        }
+        check_depth(name, &path, around).map_err(|diag| diag.at(span))?;
         self.register_plugins(&path);
         let meta = self.role_part(&path, "meta", None)?.map(|(node, _)| node);
         let meta_value = meta.as_ref().map(|node| node.to_value()).unwrap_or_default();
@@ -950,6 +950,7 @@ impl Loader {
             beside: around.beside.clone(),
             role_dir: Some(path.clone()),
             parents,
+            running_parents: around.running_parents,
             vars: inner_vars,
             handlers: false,
             is_included: false,
@@ -2053,6 +2054,23 @@ fn vars_of(node: &Node) -> Loaded<Dict> {
         }
     }
     Ok(vars)
+}
+
+/// Refuses a role that is inside itself without an end. A condition can end a dynamic include, but not an import.
+fn check_depth(name: &str, path: &Path, around: &LoadContext) -> Loaded<()> {
+    const MAX_DEPTH: usize = 500;
+    let imported = around.parents.get(around.running_parents..).unwrap_or_default();
+    if imported.len() > 50 || imported.iter().filter(|parent| parent.role.path == path).count() > 20 {
+        return Err(Diag::error("E0122", format!("role '{name}' depends on itself")));
+    }
+
+    if around.parents.len() >= MAX_DEPTH {
+        let message = format!("role '{name}' is included inside {MAX_DEPTH} other roles, which is the limit");
+        return Err(
+            Diag::error("E0122", message).help("end the repetition with `when`, or use `loop` or `until`")
+        );
+    }
+    Ok(())
 }
 
 /// Whether a name is that of a keyword of plays and tasks, or of a function in templates. A variable with this name

@@ -108,6 +108,7 @@ pub fn load(
                 parents
             })
             .unwrap_or_default(),
+        running_parents: role.map_or(0, |role| role.parents.len() + 1),
         vars: vec![step.task.vars.clone(), vars.vars.clone()],
         handlers: context.handlers,
         is_included: true,
