@@ -199,6 +199,8 @@ struct KnownNames<'a> {
     /// The text that all playbooks and roles of the project can read, because they share the inventory.
     whole_project: OnceCell<Corpus>,
     values: OnceCell<Corpus>,
+    /// The text of the files that the playbooks name.
+    reachable: OnceCell<Corpus>,
     /// The files and folders for `on_disk`.
     places: BTreeSet<PathBuf>,
     tags: BTreeSet<String>,
@@ -224,6 +226,7 @@ impl<'a> KnownNames<'a> {
             on_disk: OnceCell::new(),
             whole_project: OnceCell::new(),
             values: OnceCell::new(),
+            reachable: OnceCell::new(),
             places: BTreeSet::new(),
             tags: BTreeSet::new(),
             tasks: BTreeSet::new(),
@@ -395,6 +398,17 @@ impl<'a> KnownNames<'a> {
             || self.loaded().words.contains(name)
             || self.whole_project().words.contains(name)
             || self.values().words.contains(name)
+    }
+
+    /// The words of the files that the playbooks name, and of the inventory's values. Unrelated files cost nothing here.
+    fn reachable_words(&self) -> impl Iterator<Item = &String> {
+        let reachable = self.reachable.get_or_init(|| {
+            let mut text = Corpus::default();
+            let loaded = self.files().iter().map(|file| file.path.clone());
+            super::reachable::files(self.project, self.books, loaded).for_each(|file| text.add(&file.text));
+            text
+        });
+        reachable.words.iter().chain(&self.values().words)
     }
 
     /// The values of all variables of all hosts.
@@ -656,14 +670,13 @@ impl<'a> KnownNames<'a> {
                 found.extend(Some(diag).filter(|_| seen.insert(name.to_owned())));
                 continue;
             }
-            // `reads` is checked last, because it may have to read every file
-            let reaches = name.starts_with("ansible_");
-            let near = if reaches { misspelled_connection_variable(name) } else { None };
-            if name.len() < 5 || is_of_a_tool(name) || (reaches && near.is_none()) || self.reads(name) {
+            if name.len() < 5 || is_of_a_tool(name) || GUARD_VARIABLES.contains(&name) {
                 continue;
             }
-            if reaches {
-                if let Some(near) = near.filter(|_| seen.insert(name.to_owned())) {
+            // `reads` and `uses` are checked last, because they may have to read every file
+            if name.starts_with("ansible_") {
+                let near = misspelled_connection_variable(name);
+                if let Some(near) = near.filter(|_| !self.reads(name) && seen.insert(name.to_owned())) {
                     found.push(
                         Diag::warning("W0310", format!("nothing reads `{name}`"))
                             .at(span)
@@ -677,8 +690,12 @@ impl<'a> KnownNames<'a> {
             if (name.len() < 8 && !name.contains('_')) || !seen.insert(name.to_owned()) {
                 continue;
             }
-            let near = self.words().filter(|word| one_typo(name, word) || lacks_prefix(name, word)).min();
-            if let Some(near) = near.filter(|_| !self.uses(name)) {
+            if self.in_loaded_files(name) || self.reachable_words().any(|word| word == name) {
+                continue;
+            }
+            let near =
+                self.reachable_words().filter(|word| one_typo(name, word) || lacks_prefix(name, word)).min();
+            if let Some(near) = near.filter(|_| !self.reads(name) && !self.uses(name)) {
                 found.push(
                     Diag::warning("W0310", format!("nothing in this playbook reads `{name}`"))
                         .at(span)
