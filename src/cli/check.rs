@@ -149,6 +149,8 @@ pub(crate) struct Findings {
     pub playbooks: usize,
     pub roles: usize,
     pub inventories: usize,
+    /// The modules and plug-ins that run in Python.
+    pub in_python: BTreeSet<String>,
 }
 
 /// Checks the names of the variables in an inventory of etcd whose project has no playbooks.
@@ -232,7 +234,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
             read.push(Playbook { path: path.display().to_string(), plays });
         }
         found.diags.extend(project.shared.loader().take_warnings());
-        check_plugins(&project, &read, &mut found.diags);
+        found.in_python.extend(check_plugins(&project, &read, &mut found.diags));
         if has_inventory(&project) {
             for play in read.iter().flat_map(|book| &book.plays) {
                 values::check(&project, play, &mut found.diags);
@@ -311,8 +313,8 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
 }
 
 /// Reports the plug-ins that cannot run. Modules of collections get warnings, since the controller that runs the
-/// playbooks may have them.
-fn check_plugins(project: &Project, books: &[Playbook], out: &mut Vec<Diag>) {
+/// playbooks may have them. Returns those that run in Python.
+fn check_plugins(project: &Project, books: &[Playbook], out: &mut Vec<Diag>) -> BTreeSet<String> {
     let plays: Vec<_> = books.iter().flat_map(|book| &book.plays).collect();
     let found =
         PlayCompiler::silent(&project.shared, TagFilter::default(), None).unusable_plugins(&plays, true);
@@ -322,6 +324,7 @@ fn check_plugins(project: &Project, books: &[Playbook], out: &mut Vec<Diag>) {
     let inventory = project.shared.inventory();
     let localhost = inventory.host_id("localhost").and_then(|host| inventory.host_vars(host).err());
     out.extend(localhost.map(|error| quorate_vars::unreadable(&error)));
+    found.in_python
 }
 
 /// Whether the inventory has hosts besides the implicit localhost.
@@ -493,6 +496,13 @@ fn summary(args: &Args, found: &Findings) -> (Vec<String>, u8) {
             let look = OutputStyle::detect(quorate_playbook::environment("NO_COLOR").is_some(), false);
             let mut text: Vec<String> =
                 merged(&found.diags).iter().map(|diag| diag.render(look.colour) + "\n").collect();
+            if !found.in_python.is_empty() {
+                let names: Vec<&str> = found.in_python.iter().map(String::as_str).collect();
+                text.push(format!(
+                    "these run in Python, and need ansible-core on the controller: {}",
+                    names.join(", ")
+                ));
+            }
             let checked = [
                 count(found.playbooks, "playbook"),
                 count(found.roles, "role"),

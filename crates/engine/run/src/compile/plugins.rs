@@ -3,7 +3,7 @@
 //! In: plays, the selected tags, the project's own plug-ins. Out: errors, and warnings about callbacks.
 //!
 //! **Invariant:** a plug-in of the project counts if a selected task uses it, whatever its conditions are. A module of
-//! a collection counts only if its task has none, since roles have tasks for systems that a run never meets.
+//! a collection stops a run only if its task has none, since roles have tasks for systems that a run never meets.
 //!
 //! Not here: vars and inventory plug-ins, which fail when the inventory is read; includes whose names are templates,
 //! whose tasks fail when they are reached.
@@ -35,16 +35,21 @@ pub struct UnusablePlugins {
     pub installed: Vec<Diag>,
     /// Warnings about callbacks.
     pub callbacks: Vec<Diag>,
+    /// The modules and plug-ins that can run here, but only with ansible-core.
+    pub in_python: BTreeSet<String>,
 }
 
 impl PlayCompiler {
-    /// Checks the plug-ins of these plays. Plays that match no host are left out, unless `all_plays` is set.
+    /// Checks the plug-ins of these plays. Plays that match no host are left out, and so are modules of collections behind
+    /// conditions and includes, unless `all_plays` is set.
     pub fn unusable_plugins(&self, plays: &[&Play], all_plays: bool) -> UnusablePlugins {
         let plugins = &*self.shared.plugins;
         let mut search = Search {
             compiler: self,
             plugins,
-            includes: self.may_include_plugins().then(|| Arc::new(self.shared.loader().detached())),
+            is_complete: all_plays,
+            includes: (all_plays || self.may_include_plugins())
+                .then(|| Arc::new(self.shared.loader().detached())),
             followed: HashSet::new(),
             modules: HashMap::new(),
             found: UnusablePlugins::default(),
@@ -169,6 +174,8 @@ struct Uses {
 struct Search<'a> {
     compiler: &'a PlayCompiler,
     plugins: &'a Plugins,
+    /// Whether tasks that may never run count, too.
+    is_complete: bool,
     /// Reads dynamic includes, if they are followed.
     includes: Option<Arc<Loader>>,
     /// The includes that were followed; one may include itself.
@@ -225,7 +232,9 @@ impl Search<'_> {
                 let help = "replace the task by tasks with modules, or run this playbook with ansible-core";
                 self.found.own.push(error(why, help, span));
             }
-            Some(OwnAction::Plugin(_)) if self.plugins.can_run() => {}
+            Some(OwnAction::Plugin(_)) if self.plugins.can_run() => {
+                self.found.in_python.insert(written.to_owned());
+            }
             Some(OwnAction::Plugin(file)) => {
                 let why = format!("`{written}` is an action plug-in in Python ({})", file.display());
                 self.found.own.push(error(why, INSTALL, span));
@@ -233,7 +242,11 @@ impl Search<'_> {
             Some(OwnAction::Module(file)) => {
                 let needs_python =
                     || std::fs::read_to_string(&file).is_ok_and(|text| uses_ansible_libraries(&text));
-                if !self.plugins.can_run() && needs_python() {
+                if self.plugins.can_run() {
+                    self.found
+                        .in_python
+                        .extend((self.is_complete && needs_python()).then(|| written.to_owned()));
+                } else if needs_python() {
                     let why =
                         format!("the module `{written}` ({}) needs Ansible's libraries", file.display());
                     self.found.own.push(error(why, INSTALL, span));
@@ -245,7 +258,8 @@ impl Search<'_> {
                     if task.action.args.get("apply").is_some() { own.tags } else { outer.tags.clone() };
                 self.include(task, &Outer { tags, is_certain: false, ..own }, around, uses);
             }
-            None if is_certain && !is_built_in(full) && !full.contains("{{") => self.installed(full, span),
+            None if is_built_in(full) || full.contains("{{") => {}
+            None if is_certain || self.is_complete => self.installed(full, span),
             None => {}
         }
     }
@@ -254,6 +268,7 @@ impl Search<'_> {
     fn installed(&mut self, name: &str, span: Span) {
         let is_installed = || self.plugins.has("module", name) || self.plugins.has("action", name);
         if *self.modules.entry(name.to_owned()).or_insert_with(is_installed) {
+            self.found.in_python.insert(name.to_owned());
             return;
         }
         let why = format!("Quorate does not have the module `{name}`");
@@ -330,7 +345,10 @@ impl Search<'_> {
                 continue;
             }
             let (why, help) = match self.plugins.load(kind, &name) {
-                Some(Ok(true)) => continue,
+                Some(Ok(true)) => {
+                    self.found.in_python.insert(format!("the {kind} {name}"));
+                    continue;
+                }
                 Some(Ok(false)) => (
                     "cannot be loaded".to_owned(),
                     "run the file with the Python of ansible-core to see the error",
