@@ -8,7 +8,7 @@
 //! Not here: which of them counts ([`Start`]).
 
 pub(crate) mod twin;
-mod unit;
+pub(crate) mod unit;
 
 use super::process::content;
 use crate::modules::etcd_service::container::ContainerSpec;

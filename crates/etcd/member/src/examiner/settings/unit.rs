@@ -55,13 +55,13 @@ impl<'a> Shown<'a> {
 
 /// A line of a unit with its continuations.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Line {
-    pub(super) is_of_service: bool,
-    pub(super) key: String,
-    pub(super) value: String,
+pub(crate) struct Line {
+    pub(crate) is_of_service: bool,
+    pub(crate) key: String,
+    pub(crate) value: String,
 }
 
-pub(super) fn lines(text: &str) -> Vec<Line> {
+pub(crate) fn lines(text: &str) -> Vec<Line> {
     let (mut all, mut whole, mut is_of_service) = (Vec::new(), String::new(), false);
     for line in text.lines().filter(|line| !line.trim_start().starts_with(['#', ';'])).chain([""]) {
         let backslashes = line.len() - line.trim_end_matches('\\').len();
