@@ -457,6 +457,7 @@ fn code_of(reason: &Reason) -> &'static str {
         Reason::Due(Due::FreePages(_)) => "free-pages",
         Reason::Due(Due::Outdated(_)) => "outdated",
         Reason::Due(Due::Disabled(_)) => "disabled",
+        Reason::Due(Due::Odd { what: quorate_planner::facts::Oddity::Crashed(_), .. }) => "crashed",
         Reason::Due(Due::Ignored { .. }) => "ignored-setting",
         Reason::Due(Due::OpenDowngrade(_)) => "open-downgrade",
         Reason::Due(Due::CaExpiring { seconds: ..=0, .. }) => "expired",

@@ -378,6 +378,8 @@ pub enum Oddity {
     },
     /// A client's certificate beside its own has expired.
     ClientExpired(Box<Certificate>),
+    /// systemd has started it again so many times, after it had ended by itself.
+    Crashed(u32),
 }
 
 /// Whether a path says that its data was put out of use.

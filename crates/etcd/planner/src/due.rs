@@ -181,6 +181,10 @@ impl fmt::Display for Due {
             Self::Odd { host, what: Oddity::ClientExpired(certificate) } => {
                 write!(f, "the client certificate {} on {host} has expired", certificate.path)
             }
+            Self::Odd { host, what: Oddity::Crashed(count) } => {
+                let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
+                write!(f, "etcd on {host} has crashed or exited {times}, and systemd has started it again")
+            }
             Self::Expiring { seconds: ..=0, .. } => f.write_str("a certificate has expired"),
             Self::Expiring { seconds, .. } => write!(f, "a certificate expires {}", when(*seconds)),
             Self::CaExpiring { seconds, .. } if *seconds <= 0 => f.write_str("the CA has expired"),
@@ -234,7 +238,7 @@ impl State<'_> {
             // `sync` writes the inventory's directory into the settings of an outdated member
             let is_due = |what: &&Oddity| {
                 host.wanted.keeps_files
-                    || matches!(what, Oddity::DataBeside { .. } | Oddity::FellBack(_) | Oddity::NotApplied(_))
+                    || !matches!(what, Oddity::StartsElsewhere(_) | Oddity::ClientExpired(_))
             };
             let odd = facts.oddities.iter().filter(is_due);
             all.extend(odd.map(|what| Due::Odd { host: host.name(), what: what.clone() }));

@@ -306,3 +306,12 @@ fn quota_of_older_releases_comes_from_the_settings() {
     let status = with_host(MemberReport { next_start, ..MemberReport::default() });
     assert_eq!(status.next[0].why, "the database of b uses 90 % of its quota");
 }
+
+#[test]
+fn crashes_of_a_member_that_serves_again_are_shown_as_advice() {
+    let oddities = vec![quorate_planner::facts::Oddity::Crashed(3)];
+    let status = with_host(MemberReport { oddities, ..MemberReport::default() });
+
+    let shown: Vec<_> = status.next.iter().map(|next| (next.why.as_str(), next.advice)).collect();
+    assert_eq!(shown, [("etcd on b has crashed or exited 3 times, and systemd has started it again", true)]);
+}

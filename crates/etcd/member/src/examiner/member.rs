@@ -171,8 +171,15 @@ impl Presence {
         let lacks_unit = is_unit
             && (shared::is_shared(ctx, &self.unit)
                 || !self.is_active && running.is_some_and(|pid| shared::is_detached(ctx, pid)));
+
+        let mut oddities =
+            self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit);
+        if is_unit && !lacks_unit && running.is_some() {
+            oddities.extend(oddities::crashes(ctx, &self.unit));
+        }
+
         Reading::Seen(MemberReport {
-            oddities: self.oddities(&settings, end.filter(|_| running.is_some()), is_unit && !lacks_unit),
+            oddities,
             machine: self.machine(),
             other_author: self.other_author(&settings),
             is_unread: self.process.get("has_log_inside").and_then(Value::as_bool) == Some(true),

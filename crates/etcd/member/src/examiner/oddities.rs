@@ -6,9 +6,11 @@ use super::certificates::expired_clients;
 use super::entries;
 use super::installation::usual_directories;
 use super::settings::StartSettings;
+use super::shared::unit_properties;
 use quorate_data::wal::{self, WalEnd};
 use quorate_host::member::{Oddity, is_set_aside};
 use quorate_host::question::CertificateFiles;
+use quorate_module::Ctx;
 use std::path::{Path, PathBuf};
 
 /// More directories beside the data are not looked at.
@@ -21,6 +23,12 @@ pub(super) fn starts_elsewhere(settings: &StartSettings, data: &Path) -> Option<
     let next = settings.path("data-dir")?;
     (Path::new(&next).canonicalize().ok() != data.canonicalize().ok())
         .then_some(Oddity::StartsElsewhere(next))
+}
+
+/// systemd counts from the last start that was asked for, or the last `systemctl reset-failed`.
+pub(super) fn crashes(ctx: &Ctx, unit: &str) -> Option<Oddity> {
+    let count = unit_properties(ctx, unit, &["NRestarts"])?.split_once('=')?.1.trim().parse().ok()?;
+    (count > 0).then_some(Oddity::Crashed(count))
 }
 
 pub(super) fn of_clients(settings: &StartSettings) -> Vec<Oddity> {

@@ -1,5 +1,6 @@
 //! How each [`Reason`] is treated: how urgent it is, and which hosts it is about.
 
+use crate::facts::Oddity;
 use crate::{Doubt, Due, Reason, RestoreRefusal};
 
 #[derive(PartialEq, Eq)]
@@ -106,7 +107,9 @@ impl Reason {
             Self::Pods(trouble) if trouble.is_acute() => Nature::Acute,
             Self::FoundsAlone(_)
             | Self::Doubt(Doubt::OtherRun(_))
-            | Self::Due(Due::FreePages(_) | Due::MixedReleases(_)) => Nature::Advice,
+            | Self::Due(
+                Due::FreePages(_) | Due::MixedReleases(_) | Due::Odd { what: Oddity::Crashed(_), .. },
+            ) => Nature::Advice,
             Self::Doubt(_)
             | Self::Hazard { .. }
             | Self::ListensLocally(_)
