@@ -1,3 +1,18 @@
+# Before it is written: systemd applies some limits to the running members, too, all at the same time.
+- name: Look for limits of the member's lifetime in the unit
+  etcd_trial:
+    unit: "{{ etcd_unit_text }}"
+  register: etcd_unit_trial
+  when: etcd_unit_text | trim != (etcd_seen.files | default({}, true))['/etc/systemd/system/etcd.service'] | default('') | trim
+
+- name: Check that the unit lets etcd keep running
+  ansible.builtin.assert:
+    that: etcd_unit_trial.refusal | default('') == ''
+    fail_msg: >-
+      {{ inventory_hostname }}: the new unit has {{ etcd_unit_trial.refusal | default('') }}. The unit was not changed, and no member has
+      restarted. Delete that line from the template etcd.service.j2
+    quiet: true
+
 - name: Write the unit
   ansible.builtin.template:
     src: etcd.service.j2
@@ -7,7 +22,7 @@
     mode: "0644"
   register: etcd_unit_file
 
-- name: Keep a removed member from starting again and again
+- name: Start a member again after a crash, but not after its removal
   ansible.builtin.copy:
     src: removed.conf
     dest: /etc/systemd/system/etcd.service.d/

@@ -12,6 +12,7 @@ mod cure;
 mod data;
 mod image;
 mod launch;
+mod lifetime;
 mod package;
 mod protections;
 
@@ -31,6 +32,7 @@ use quorate_system::scratch::Scratch;
 use quorate_value::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 /// The `etcd_trial` module.
 pub struct EtcdTrial;
@@ -53,11 +55,17 @@ static SPEC: Spec = Spec::new(
         "The text of a configuration file that is not written yet. It is tried with `program` and `user`, if the host has both.",
     ),
     Param::str("user").doc("The user for `configuration`."),
+    Param::str("unit").doc("The text of a unit that is not written yet. Nothing is started: it is refused if it would kill a healthy etcd later."),
     Param::bool("cure").default_bool(false).doc("Whether to look for the settings or the program with which etcd does start."),
 ]);
 
 /// The program that has last started with a copy of a running member's data, and that member's process.
 const TRIED: &str = "/run/quorate-etcd-tried";
+
+/// The time for a start without data, before it is compared with one that is known to serve.
+const FIRST_PATIENCE: Duration = Duration::from_secs(20);
+/// The time in which that other start has to serve, to show that the host is not just busy.
+const CONTROL_PATIENCE: Duration = Duration::from_secs(4);
 
 impl Module for EtcdTrial {
     fn spec(&self) -> &'static Spec {
@@ -65,8 +73,14 @@ impl Module for EtcdTrial {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        let trial =
-            if args.has("configuration") { of_configuration(args, ctx) } else { of_member(args, ctx)? };
+        let trial = if args.has("configuration") {
+            of_configuration(args, ctx)
+        } else if args.has("unit") {
+            of_unit(args.text("unit"))
+        } else {
+            of_member(args, ctx)?
+        };
+
         let outcome = Outcome::ok().with("trial", as_value(&trial));
         Ok(match trial {
             Trial::Refused(refusal) => outcome.with("refusal", refusal.words),
@@ -81,6 +95,10 @@ fn of_configuration(args: &Args, ctx: &Ctx) -> Trial {
         Some(launch) => conclude(ctx, |trials| trials.settings(&launch, None)),
         None => Trial::NotNeeded,
     }
+}
+
+fn of_unit(text: &str) -> Trial {
+    lifetime::find(&[("", text.to_owned())], true).map_or(Trial::NotNeeded, |limit| foreseen(limit.words))
 }
 
 fn of_member(args: &Args, ctx: &Ctx) -> Result<Trial, Failure> {
@@ -221,13 +239,29 @@ struct Trials<'a> {
 
 impl Trials<'_> {
     fn attempt<'a>(&'a self, launch: &'a Launch) -> Attempt<'a> {
-        Attempt { ctx: self.ctx, launch, mount_point: self.scratch.path() }
+        Attempt { ctx: self.ctx, launch, mount_point: self.scratch.path(), patience: attempt::PATIENCE }
+    }
+
+    /// Starts it without data, for at most this time.
+    fn start_within(&self, launch: &Launch, patience: Duration) -> Result<Ending, String> {
+        Attempt { patience, ..self.attempt(launch) }.start(None)
     }
 
     /// Tries the settings, without data.
     fn settings(&self, next: &Launch, running: Option<&Running>) -> Result<Trial, String> {
-        let Ending::Ends(words) = self.attempt(next).start(None)? else { return Ok(Trial::Starts) };
-        match running.filter(|running| running.has_same_files()) {
+        let running = running.filter(|running| running.has_same_files());
+        let mut ending = self.start_within(next, FIRST_PATIENCE)?;
+        if let Ending::Hangs(why) = ending {
+            // etcd's defaults stand in for present settings whose files have changed.
+            let control = running.map_or_else(|| next.clone().without_settings(), |it| it.launch.clone());
+            if self.start_within(&control, CONTROL_PATIENCE) == Ok(Ending::Serves) {
+                return Ok(foreseen(format!("in a trial start, {why}")));
+            }
+            ending = self.attempt(next).start(None)?;
+        }
+
+        let Some(words) = ending.last_words()? else { return Ok(Trial::Starts) };
+        match running {
             Some(running) if self.attempt(&running.launch).start(None)? != Ending::Serves => {
                 Err(format!("it fails also with what the member runs now: {words}"))
             }
@@ -260,7 +294,7 @@ impl Trials<'_> {
         }
         let with_copy =
             |launch: &Launch| self.attempt(launch).start(Some(data.copy(running.map(|it| it.pid))?.path()));
-        let Ending::Ends(words) = with_copy(next)? else {
+        let Some(words) = with_copy(next)?.last_words()? else {
             mark.inspect(|mark| drop(std::fs::write(TRIED, mark)));
             return Ok(Trial::Starts);
         };

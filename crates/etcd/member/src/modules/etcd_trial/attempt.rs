@@ -8,7 +8,7 @@
 use super::launch::{Launch, Program};
 use crate::modules::etcd_setting::text;
 use quorate_data::wal;
-use quorate_host::log::last_words;
+use quorate_host::log::{errors_in, last_words};
 use quorate_module::Ctx;
 use quorate_settings::{Settings, URLS};
 use quorate_system::netlink;
@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 /// The name of the process, by which a trial is told from a member.
 pub(crate) const NAME: &str = "etcd-trial";
 /// How long etcd gets to read a large store.
-const PATIENCE: Duration = Duration::from_mins(10);
+pub(super) const PATIENCE: Duration = Duration::from_mins(10);
 /// If it hardly works for so long, it waits for something that does not come.
 const IDLE: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
@@ -47,12 +47,27 @@ pub(super) enum Ending {
     Serves,
     /// With these words.
     Ends(String),
+    /// It has neither served nor exited, and this is what is known about that.
+    Hangs(String),
+}
+
+impl Ending {
+    /// `None` if it serves. A start that hangs proves nothing by itself.
+    pub(super) fn last_words(self) -> Result<Option<String>, String> {
+        match self {
+            Self::Serves => Ok(None),
+            Self::Ends(words) => Ok(Some(words)),
+            Self::Hangs(why) => Err(why),
+        }
+    }
 }
 
 pub(super) struct Attempt<'a> {
     pub(super) ctx: &'a Ctx,
     pub(super) launch: &'a Launch,
     pub(super) mount_point: &'a Path,
+    /// How long it may take, even if it keeps working.
+    pub(super) patience: Duration,
 }
 
 impl Attempt<'_> {
@@ -70,7 +85,9 @@ impl Attempt<'_> {
         let arguments = [flags, &["--version".to_owned()]].concat();
         let launch = Launch { arguments, ..self.launch.clone().without_settings() };
         self.in_sandbox(None, |sandbox| {
-            self.watch(&mut spawn(sandbox, &launch)?.0, &[], String::new)?;
+            if let Ending::Hangs(why) = self.watch(&mut spawn(sandbox, &launch)?.0, &[], String::new)? {
+                return Err(io::Error::other(why));
+            }
             fs::read_to_string(output())
         })
     }
@@ -88,7 +105,7 @@ impl Attempt<'_> {
         match (Attempt { launch: &launch, ..*self }).start(None)? {
             Ending::Serves => Ok(false),
             Ending::Ends(words) if words.contains("unmarshal") => Ok(true),
-            Ending::Ends(words) => Err(words),
+            Ending::Ends(words) | Ending::Hangs(words) => Err(words),
         }
     }
 
@@ -179,7 +196,7 @@ impl Attempt<'_> {
         printed: impl Fn() -> String,
     ) -> io::Result<Ending> {
         let (began, mut last) = (Instant::now(), (Instant::now(), 0));
-        while began.elapsed() < PATIENCE && last.0.elapsed() < IDLE {
+        while began.elapsed() < self.patience && last.0.elapsed() < IDLE {
             let done = work(etcd);
             if done > last.1 + 100 {
                 last = (Instant::now(), done);
@@ -198,10 +215,11 @@ impl Attempt<'_> {
             }
             self.ctx.sleep(PAUSE).map_err(|failure| io::Error::other(failure.message().to_owned()))?;
         }
-        Err(io::Error::other(format!(
-            "etcd has neither served nor exited within {} s",
-            began.elapsed().as_secs()
-        )))
+
+        let seconds = began.elapsed().as_secs();
+        let error =
+            errors_in(&printed()).pop().map(|words| format!(", and logs: {words}")).unwrap_or_default();
+        Ok(Ending::Hangs(format!("etcd has neither served nor exited within {seconds} s{error}")))
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn of_settings(
     let began = Instant::now();
     let tried = |changes: &Changes| {
         let launch = changed(next, changes).filter(|_| began.elapsed() < PATIENCE)?;
-        trials.attempt(&launch).start(None).ok()
+        trials.start_within(&launch, PATIENCE).ok()
     };
     let (mut cure, mut words) = (Vec::<Changes>::new(), words.to_owned());
     // etcd names one mistake at a time
@@ -92,7 +92,7 @@ pub(super) fn culprit(trials: &Trials<'_>, next: &Launch) -> Option<String> {
         }
         if next
             .with(&name, None)
-            .is_some_and(|launch| trials.attempt(&launch).start(None) == Ok(Ending::Serves))
+            .is_some_and(|launch| trials.start_within(&launch, PATIENCE) == Ok(Ending::Serves))
         {
             found.push(name);
         }

@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** only etcd itself is ever started. A script around it could start containers or delete files.
 
-use super::{Wishes, image, protections};
+use super::{Wishes, image, lifetime, protections};
 use crate::examiner::data::find_holders;
 use crate::examiner::installation::launch_of_process;
 use crate::examiner::member::started;
@@ -429,7 +429,20 @@ impl<'a> Member<'a> {
             None if settings.asked.refusal.is_some() => launch.obstacle.clone_from(&settings.asked.refusal),
             None => launch.borrow_files(self.pid())?,
         }
+        launch.obstacle = launch.obstacle.or_else(|| self.new_limit(&settings));
         Ok(launch)
+    }
+
+    /// A limit of its lifetime that the running process does not have yet. A restart adds no harm to an older one.
+    fn new_limit(&self, settings: &StartSettings) -> Option<String> {
+        let with_text = |path: &'_ String| std::fs::read_to_string(path).unwrap_or_default();
+        let files: Vec<_> = settings.sources.iter().map(|path| (path.as_str(), with_text(path))).collect();
+        let limit = lifetime::find(&files, settings.is_direct())?;
+
+        if self.running.as_ref()?.is_older(limit.path) {
+            return None;
+        }
+        Some(format!("{} has {}", limit.path, limit.words))
     }
 
     fn of_unit(&self, settings: &StartSettings, wishes: &Wishes<'_>) -> Result<Launch, String> {
