@@ -3,5 +3,8 @@
   etcd_patroni:
     hosts: "{{ etcd_patronis }}"
     state: resumed
-    required: "{{ etcd_client_ready | default(true) }}"
+    required: "{{ false if etcd_resumes_anyway | default(false) else etcd_client_ready | default(true) }}"
   changed_when: false
+
+- ansible.builtin.import_tasks: watches.yml
+  when: etcd_patronis != []

@@ -35,6 +35,17 @@
       ansible.builtin.reboot:
         reboot_timeout: "{{ etcd_reboot_timeout }}"
         msg: Reboot by Quorate
+
+    - ansible.builtin.include_role:
+        name: etcd_bound
+        tasks_from: watches
+      vars:
+        etcd_watched_cluster: "{{ etcd_reboot_cluster.name }}"
+        etcd_stopped: ["{{ inventory_hostname }}"]
+      loop: *clusters
+      loop_control:
+        loop_var: etcd_reboot_cluster
+        label: "{{ etcd_reboot_cluster.name }}"
   always:
     - name: Resume PostgreSQL clusters
       etcd_patroni:

@@ -18,6 +18,7 @@ pub mod script;
 pub mod secrets;
 mod traces;
 mod verify;
+mod watches;
 
 pub use plan::plan;
 pub use review::review;

@@ -274,6 +274,12 @@ impl VipManager {
         !self.endpoints.is_empty() && Behaviour::VIP_NEEDS_LEADER.is_in(&self.release)
     }
 
+    /// Whether it runs, and is not known to watch again after a member has stopped.
+    pub fn may_lose_watch(&self) -> bool {
+        let watches = self.process.is_some() && !self.endpoints.is_empty() && !self.uses_v2;
+        watches && !Behaviour::VIP_WATCHES_AGAIN.is_in(&self.release)
+    }
+
     /// What is wrong with it that a restart may fix.
     pub fn fault(&self, is_primary: bool) -> Option<&'static str> {
         match (self.state, is_primary, self.has_address) {

@@ -52,6 +52,7 @@ async fn of_cluster(
             return Ok(dict! {"hosts" => running.map(|(it, _)| Value::from(&it.host)).collect::<Value>()});
         }
         "certificates" => return Ok(certificates(session, context).await),
+        "watches" => return Ok(super::watches::plan(session).await),
         "ca" => super::credentials::new_ca(session).await?,
         "move" => review::move_urls(session).await?,
         "restart" => restart(session, context).await?,
