@@ -11,7 +11,9 @@
 # they change with the inventory, and a member that has data never reads them.
 - name: Check whether the member runs with its current configuration
   ansible.builtin.command:
-    argv: [sh, -c, "{{ etcd_unchanged_test }}"]
+    argv: [sh, -c, "{{ fell_back if etcd_runner.is_unit else '' }}{{ etcd_unchanged_test }}"]
+  vars:    # a restart ends the way back (restart.yml)
+    fell_back: "[ ! -e /etc/systemd/system/etcd.service.d/zz-quorate-fallback.conf ] || exec echo stale; "
   register: etcd_same
   changed_when: false
   check_mode: false
@@ -56,7 +58,7 @@
 - ansible.builtin.include_role:
     name: etcd_bound
     tasks_from: resume
-  when: etcd_do.launch.resumes_postgres
+  when: etcd_do.launch.resumes_postgres and etcd_do.launch.turns == []    # otherwise the role below does that
 
 - ansible.builtin.include_role:
     name: etcd_bound

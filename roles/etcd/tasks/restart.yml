@@ -1,5 +1,6 @@
-# Restarts one member. The next one restarts only once this one is a healthy voter again.
+# Restarts one member. The next one restarts only once this one is a healthy voter again, and all that worked there before works again.
 - when: inventory_hostname == etcd_turn
+  any_errors_fatal: true
   block:
     - name: Check with the guard that {{ etcd_turn }} may restart
       etcd_guard:
@@ -11,6 +12,11 @@
         key: "{{ etcd_operator.key }}"
       delegate_to: localhost
       become: false
+
+    - name: Note what works at {{ etcd_turn }}
+      etcd_plan:
+        request: served
+      register: etcd_served
 
     - block:
         - name: Compare the process with its next start
@@ -40,6 +46,19 @@
           delegate_to: localhost
           become: false
 
+        - ansible.builtin.include_role:
+            name: etcd_bound
+            tasks_from: watches
+          vars:
+            etcd_stopped: ["{{ etcd_turn }}"]
+          when: etcd_patronis != []
+
+        - name: Check that the same works there again, and that the member keeps running
+          etcd_plan:
+            request: served
+            worked: "{{ etcd_served.works }}"
+          register: etcd_served_again
+
         # The way back then leads to the new process, so it has nothing to do.
         - name: Note what the new process runs with
           etcd_fallback:
@@ -65,6 +84,14 @@
           ignore_errors: true    # PostgreSQL is resumed in any case
           when: etcd_way_back.why is defined
 
+        - name: Check that all works there as before
+          etcd_plan:
+            request: served
+            worked: "{{ etcd_served.works }}"
+          register: etcd_served_as_before
+          ignore_errors: true
+          when: etcd_way_back.why is defined and etcd_as_before is not failed
+
         - name: Note what that process runs with
           etcd_fallback:
             state: noted
@@ -75,11 +102,15 @@
         - ansible.builtin.include_role:
             name: etcd_bound
             tasks_from: resume
+          vars:
+            etcd_resumes_anyway: "{{ etcd_served.locks_out }}"    # its cure may be a later restart, or an update of the clients
 
         - name: Report the way back
           ansible.builtin.assert:
             that: etcd_way_back.why is not defined
             fail_msg: >-
-              {{ etcd_turn }} did not serve after its restart ({{ etcd_way_back.why | default('') }}). It was started with its former settings,
-              and {{ 'does not serve with those either' if etcd_as_before is failed else 'serves again' }}. {{ etcd_way_back.next | default('') }}
+              {{ etcd_turn }} did not serve as before after its restart ({{ etcd_way_back.why | default('') }}). It was started with its former settings,
+              and {{ 'does not serve with those either' if etcd_as_before is failed or etcd_served_as_before is failed else 'serves again' }}. {{
+              etcd_way_back.next | default('') }}{{ '' if etcd_adopted else
+              '. If the change is in the inventory, correct it there and run quorate sync, since the files of the other members have it, too' }}
             quiet: true

@@ -2,8 +2,10 @@
 # first restart.
 - when: inventory_hostname == etcd_speaker and etcd_postgres | length > 0
   block:
-    # An earlier run that was killed may have left PostgreSQL clusters paused.
+    # An earlier run that was killed may have left PostgreSQL clusters paused. The restarts may be what their Patronis wait for.
     - ansible.builtin.import_tasks: resume.yml
+      vars:
+        etcd_resumes_anyway: true
 
     - name: Check that no PostgreSQL primary steps down during a restart
       etcd_client_plan:

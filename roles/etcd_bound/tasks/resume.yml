@@ -1,4 +1,6 @@
 # Resumes the PostgreSQL clusters that a playbook has paused, once their Patronis work.
+#
+#   etcd_resumes_anyway   true: a Patroni that does not work is only reported
 - name: Resume PostgreSQL clusters
   etcd_patroni:
     hosts: "{{ etcd_patronis }}"

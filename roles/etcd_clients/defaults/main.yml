@@ -51,7 +51,7 @@ etcd_client_rke: /etc/rke/cluster.yml       # RKE's file, in which external_urls
 etcd_client_rke_out: ""     # file on the controller for the section `services.etcd` of RKE's cluster.yml, to use this cluster; empty: none
 etcd_client_rke_path: /registry     # prefix of RKE's keys in etcd
 etcd_client_timeout: 60     # s to wait until a client is ready again
-etcd_client_ready: true     # false: do not wait until clients are ready again
+etcd_client_ready: true     # false: do not wait until clients are ready again, and let a restart lock them out
 # Additional files in which etcd-stale.yml searches for removed members.
 etcd_stale_files:
   - /etc/profile.d/etcdctl.sh

@@ -19,7 +19,7 @@ argument_specs:
       etcd_client_ready:
         type: bool
         default: true
-        description: Wait until clients are ready again.
+        description: Wait until clients are ready again. With `false`, a restart may also lock them out.
       etcd_client_table:
         type: list
         elements: dict

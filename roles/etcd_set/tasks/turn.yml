@@ -56,6 +56,12 @@
       loop_control:
         label: "{{ etcd_set_copy }}"
 
+    # It still runs with the new settings.
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: restart_process
+      when: etcd_served_again | default({}) is failed and etcd_set_plan.edits[etcd_turn] != []
+
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: wake

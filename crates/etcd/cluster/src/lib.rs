@@ -22,6 +22,7 @@ pub mod client;
 pub mod dial;
 pub mod error;
 pub mod facts;
+pub mod gateway;
 pub mod guard;
 pub mod http;
 pub mod kv;

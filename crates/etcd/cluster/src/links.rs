@@ -83,7 +83,7 @@ async fn ask(url: &Endpoint, access: &Access) -> Reading<Answer> {
         Err(error) => return Reading::unfinished(error.to_string()),
     };
 
-    match peer_http::first_request(stream, url, access, "/metrics").await {
+    match peer_http::first_request(stream, url, access, "/metrics", None).await {
         Err(error @ EtcdError::Silent { .. }) => Reading::unfinished(error.to_string()),
         Err(error) => Reading::unavailable(error.to_string()),
         Ok((answer, _connection)) => {

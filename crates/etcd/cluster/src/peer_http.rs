@@ -81,19 +81,20 @@ pub(crate) async fn open_with(
     path: &str,
 ) -> Result<(HttpAnswer, Connection), EtcdError> {
     let (stream, _dialer) = access.open(endpoint, Protocol::Http).await?;
-    first_request(stream, endpoint, access, path).await
+    first_request(stream, endpoint, access, path, None).await
 }
 
-/// Sends a `GET` request on a connection that was just opened.
+/// Sends a request on a connection that was just opened: `POST` with a body, and otherwise `GET`.
 pub(crate) async fn first_request(
     stream: BoxStream,
     endpoint: &Endpoint,
     access: &Access,
     path: &str,
+    body: Option<&str>,
 ) -> Result<(HttpAnswer, Connection), EtcdError> {
     let exchange = async {
         let mut connection = Connection::on(stream).await?;
-        Ok::<_, HttpError>((ask(&mut connection, endpoint, path).await?, connection))
+        Ok::<_, HttpError>((ask(&mut connection, endpoint, path, body).await?, connection))
     };
 
     let address = endpoint.address().clone();
@@ -115,13 +116,15 @@ pub(crate) async fn ask(
     connection: &mut Connection,
     endpoint: &Endpoint,
     path: &str,
+    body: Option<&str>,
 ) -> Result<HttpAnswer, HttpError> {
-    let request = hyper::Request::get(path)
+    let request = if body.is_some() { hyper::Request::post(path) } else { hyper::Request::get(path) };
+    let request = request
         .header("host", endpoint.address().to_string())
         .header("accept", "application/json")
         // Without it, the metrics need four more round trips.
         .header("accept-encoding", "gzip");
-    let mut answer = connection.send(request.body(String::new())?, LIMIT).await?;
+    let mut answer = connection.send(request.body(body.unwrap_or_default().to_owned())?, LIMIT).await?;
 
     if answer.header("content-encoding") == Some("gzip") {
         let packed = std::mem::take(&mut answer.body);

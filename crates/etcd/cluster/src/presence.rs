@@ -34,7 +34,7 @@ impl IdleConnection {
         // next request.
         let watcher = tokio::spawn(async move {
             while tokio::time::timeout(IDLE_TIME, connection.closed()).await.is_err() {
-                if ask(&mut connection, &endpoint, "/version").await.is_err() {
+                if ask(&mut connection, &endpoint, "/version", None).await.is_err() {
                     return;
                 }
             }

@@ -1,4 +1,4 @@
-//! Watches the members that this run has just restarted or changed, before it stops another one.
+//! Watches the members that this run has just restarted or changed, before it stops another one, and before it ends.
 //!
 //! A member may crash only once its clients have come back. If systemd starts it again at once, it is healthy in most
 //! observations, so the guard compares the start time of its process.
@@ -46,8 +46,25 @@ impl Probation {
         }
 
         tokio::time::sleep(self.remaining()).await;
-        self.started.is_none() || start_time(reach, host).await == self.started
+        self.started.is_none() || start_time_patiently(reach, host).await == self.started
     }
+}
+
+/// The metrics of a busy member may come too late at the first try.
+async fn start_time_patiently(reach: &ClusterConnections, host: &str) -> Option<Duration> {
+    for _ in 0..2 {
+        if let Some(started) = start_time(reach, host).await {
+            return Some(started);
+        }
+    }
+    start_time(reach, host).await
+}
+
+fn suspicion(host: &str) -> String {
+    format!(
+        "etcd on {host} was not seen to keep running for {} s; its log shows whether it crashes",
+        PERIOD.as_secs()
+    )
 }
 
 async fn start_time(reach: &ClusterConnections, host: &str) -> Option<Duration> {
@@ -60,6 +77,22 @@ impl Guard {
     pub fn cooldown(&self, cluster: &str) -> Duration {
         let lock = self.cluster_lock(cluster);
         lock.state().probations.values().map(Probation::remaining).max().unwrap_or_default()
+    }
+
+    /// Watches a member for the rest of its period, if it has one. The error says that it may have crashed.
+    pub async fn end_probation(&self, reach: &ClusterConnections, host: &str) -> Result<(), String> {
+        let probation = self.cluster_lock(&reach.spec.name).state().probations.remove(host);
+        let Some(probation) = probation else { return Ok(()) };
+        if probation.passes(reach, host).await {
+            return Ok(());
+        }
+
+        // A step of the host's clock changes the start time, too, so a member that answers gets a second period.
+        let second = Probation::of_process(reach, host, Instant::now()).await;
+        if second.started.is_some() && second.passes(reach, host).await {
+            return Ok(());
+        }
+        Err(suspicion(host))
     }
 
     /// Decides about a stop. A refusal comes at once, but a permit needs an observation after the periods.
@@ -90,10 +123,7 @@ impl Guard {
 
                 request.cluster_lock.state().probations.remove(&host);
                 if !has_passed {
-                    let seconds = PERIOD.as_secs();
-                    request.cluster_lock.poison(format!(
-                        "etcd on {host} was not seen to keep running for {seconds} s; its log shows whether it crashes"
-                    ));
+                    request.cluster_lock.poison(suspicion(&host));
                 }
             }
         }

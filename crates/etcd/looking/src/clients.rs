@@ -5,6 +5,7 @@
 //! Not here: the rules (`quorate_planner::clients`), and the module that applies them ([`plan`]).
 
 mod apps;
+pub mod attempts;
 mod auth;
 pub mod certificates;
 mod connections;

@@ -15,6 +15,7 @@ mod removal;
 mod removed_host;
 mod request;
 mod restore;
+mod served;
 pub mod settings;
 mod staged;
 mod turns;
@@ -37,7 +38,8 @@ pub async fn plan(
     let mut session = EtcdSession::open(call).await?;
     match session.args.nonempty("request") {
         None => released::plan(&mut session).await,
-        Some("verify") => verify::verify(&mut session).await,
+        Some("verify") => verify::verify(&mut session, guard).await,
+        Some("served") => Box::pin(served::plan(&mut session, guard)).await,
         Some("begin") => Box::pin(verify::begin_life(&mut session)).await,
         Some("defrag" | "configure") => Box::pin(turns::plan(&mut session)).await,
         Some("set") => Box::pin(settings::plan(&mut session)).await,

@@ -271,6 +271,9 @@ impl State<'_> {
         let restarts = |host: &&Host<'_>| {
             let is_outdated = !variables.is_empty()
                 || host.facts.is_some_and(|facts| facts.is_outdated)
+                || host.facts.is_some_and(|facts| {
+                    facts.oddities.iter().any(|it| matches!(it, crate::facts::Oddity::FellBack(_)))
+                })
                 || !self.renamed(host).is_empty();
             is_outdated && !host.wanted.keeps_files && !is_started(host)
         };

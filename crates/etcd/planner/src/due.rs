@@ -122,6 +122,10 @@ impl Due {
             Self::Outdated(host) if keeps_files(host) => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
+            // a restart would use the same files again, whatever the inventory has by now
+            Self::Odd { host, what: Oddity::FellBack(_) } if !keeps_files(host) => {
+                vec![Cure::Configure(Vec::new())]
+            }
             Self::Odd { host, what: Oddity::FellBack(_) | Oddity::NotApplied(_) } => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }

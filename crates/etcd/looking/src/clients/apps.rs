@@ -17,7 +17,7 @@ use crate::patroni::keys::releases;
 use crate::session::EtcdSession;
 use crate::{lock, reach};
 use quorate_etcd::kv::{ReadConsistency, Txn, TxnOp};
-use quorate_etcd::{Access, EtcdError, EtcdLogin, MemberClient, Observation, Scheme, SpecMember};
+use quorate_etcd::{Access, Endpoint, EtcdError, EtcdLogin, MemberClient, Observation, Scheme, SpecMember};
 use quorate_pki::cert::Certificate;
 use quorate_planner::clients::apps::{self, App, Entry, Login, Permission, State};
 use quorate_run::task::TaskFailure;
@@ -78,6 +78,16 @@ impl Application {
 
     fn read(&self, file: &str) -> Option<String> {
         std::fs::read_to_string(self.folder.join(file)).ok()
+    }
+
+    /// The operator's connections with nothing but its own files, and why its certificate cannot be used.
+    fn access(&self, operator: &Access) -> (Access, Option<String>) {
+        let file = |name: &str| self.folder.join(name);
+        let (identity, trouble) =
+            reach::identity(&Pki { ca: file("ca.crt"), cert: file("client.crt"), key: file("client.key") });
+        let login =
+            self.read("password").map(|word| EtcdLogin::new(&self.name, word.trim_end().to_owned().into()));
+        (Access { identity, login, ..operator.clone() }, trouble)
     }
 
     fn days_left(&self, file: &str) -> Option<i64> {
@@ -166,20 +176,41 @@ fn named(session: &EtcdSession<'_>) -> Result<(Application, Option<Dict>), TaskF
     Ok((app, (!is_recorded).then_some(fields)))
 }
 
-/// The applications that have to exist, with the dates of their certificates. Invalid entries are reported by `sync`.
-pub(super) fn with_dates(context: &EtcdContext, cluster: &Cluster) -> Vec<App> {
+/// The applications that have to exist. Invalid entries are reported by `sync`.
+fn present(context: &EtcdContext, cluster: &Cluster) -> Vec<Application> {
     let Some(scope) = cluster.spec.members.first().map(|member| context.scope(&member.host)) else {
         return Vec::new();
     };
     let entries = recorded(&scope).unwrap_or_default();
     let valid =
         entries.iter().filter_map(|(name, fields)| Application::new(&scope, cluster, name, fields).ok());
+    valid.filter(|app| app.entry.state == State::Present).collect()
+}
+
+/// The same with the dates of their certificates.
+pub(super) fn with_dates(context: &EtcdContext, cluster: &Cluster) -> Vec<App> {
     let dated = |app: Application| App {
         certificate_days: app.days_left("client.crt"),
         replaced_days: app.days_left(".replaced.crt"),
         name: app.name,
     };
-    valid.filter(|app| app.entry.state == State::Present).map(dated).collect()
+    present(context, cluster).into_iter().map(dated).collect()
+}
+
+/// Tries at one member the login of each application whose files the project has.
+pub(super) async fn try_at(
+    context: &EtcdContext,
+    cluster: &Cluster,
+    member: &Endpoint,
+    operator: &Access,
+) -> Vec<(String, Result<(), EtcdError>)> {
+    let mut all = Vec::new();
+    for app in present(context, cluster).iter().filter(|app| app.folder.exists()) {
+        let (access, _) = app.access(operator);
+        let tried = async { try_permission(app, &MemberClient::connect(member, &access).await?).await };
+        all.push((app.name.clone(), Box::pin(tried).await));
+    }
+    all
 }
 
 /// The URLs of the voters that stay.
@@ -284,18 +315,12 @@ pub(super) async fn login(session: &mut EtcdSession<'_>) -> Result<Vec<String>, 
         );
         return Ok(report);
     }
-    let file = |name: &str| app.folder.join(name);
     let has_tls = session.cluster.spec.members.iter().any(|member| member.client.scheme() == Scheme::Https);
-    let (identity, trouble) =
-        reach::identity(&Pki { ca: file("ca.crt"), cert: file("client.crt"), key: file("client.key") });
+    let (mut access, trouble) = app.access(&session.reach.access);
     if let Some(trouble) = trouble.filter(|_| has_tls) {
         return Err(TaskFailure::action(trouble));
     }
-    let login = app
-        .read("password")
-        .filter(|_| has_auth)
-        .map(|word| EtcdLogin::new(name, word.trim_end().to_owned().into()));
-    let access = Access { identity, login, ..session.reach.access.clone() };
+    access.login = access.login.filter(|_| has_auth);
     let failed = |error: String| {
         let cure = if error.contains("user name is empty") {
             format!(

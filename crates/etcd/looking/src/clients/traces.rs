@@ -1,16 +1,18 @@
 //! Collects what each client that does not work says, and repeats its request from its host with its settings.
 
+use super::attempts::unread;
 use super::{Inspected, script};
 use crate::context::cluster::EtcdContext;
 use crate::discovery::host::{Host, Route, Routes};
 use crate::patroni::host::Instance;
 use crate::report;
 use futures::future::join_all;
+use quorate_etcd::error::Answer;
 use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::{Access, Endpoint, EtcdLogin, MemberClient};
 use quorate_host::clients::{ClientRequest, ClientTrace, TracedClient};
 use quorate_host::surroundings::ClientFiles;
-use quorate_host::{Question, Reading};
+use quorate_host::{Question, Reading, Unread};
 use quorate_planner::clients::{Api, Fault, UnitState};
 use std::sync::Arc;
 use zeroize::Zeroizing;
@@ -73,7 +75,7 @@ fn namesake(one: &Instance, other: &Instance) -> Option<(String, ClientTrace)> {
     (one.scope() == other.scope() && one.prefix < other.prefix).then(|| (one.program().to_string(), trace))
 }
 
-async fn ask(context: &EtcdContext, host: &str, client: TracedClient) -> ClientTrace {
+pub(super) async fn ask(context: &EtcdContext, host: &str, client: TracedClient) -> ClientTrace {
     let question = Question { client: Some(client), ..Question::default() };
     let report = Box::pin(report::ask(context, host, question, script::TIMEOUT)).await;
     let trace = report.and_then(|report| report.client.ok_or(report::NoReport::Lost));
@@ -151,17 +153,27 @@ async fn of_vip_manager(context: &EtcdContext, patroni: &Instance) -> Option<(St
 }
 
 /// vip-manager speaks gRPC, which the helper does not. So the controller asks, over a connection from that host.
-async fn read_key(host: &Arc<Host>, request: &ClientRequest, url: &str) -> Result<Option<Vec<u8>>, String> {
+///
+/// A request without a key only has to be accepted, and needs no permission.
+pub(super) async fn read_key(
+    host: &Arc<Host>,
+    request: &ClientRequest,
+    url: &str,
+) -> Result<Option<Vec<u8>>, Unread> {
+    let unusable = |why: &dyn std::fmt::Display| Unread::Unavailable(why.to_string());
     let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
-    let endpoint = url.parse::<Endpoint>().map_err(|error| error.to_string())?;
+    let endpoint = url.parse::<Endpoint>().map_err(|error| unusable(&error))?;
     let identity = match request.ca.clone() {
         Some(ca) => {
             let files =
                 ClientFiles { ca, pair: request.certificate.clone().zip(request.private_key.clone()) };
-            let keys = host.keys(&files).await.ok_or("the files of its certificates cannot be read")?;
-            Some(keys.identity().map_err(|error| error.to_string())?)
+            let keys = host
+                .keys(&files)
+                .await
+                .ok_or_else(|| unusable(&"the files of its certificates cannot be read"))?;
+            Some(keys.identity().map_err(|error| unusable(&error))?)
         }
-        None if url.starts_with("https:") => return Err("it has no etcd-ca-file".to_owned()),
+        None if url.starts_with("https:") => return Err(unusable(&"it has no etcd-ca-file")),
         None => None,
     };
 
@@ -174,11 +186,16 @@ async fn read_key(host: &Arc<Host>, request: &ClientRequest, url: &str) -> Resul
         .map(|(name, password)| EtcdLogin::new(name, Zeroizing::new((**password).to_owned())));
     let access = Access { login, ..Routes(vec![route]).access(identity) };
 
+    let key = if request.key.is_empty() { "health" } else { &request.key };
     let read = async {
         MemberClient::connect(&endpoint, &access)
             .await?
-            .get(request.key.as_bytes(), ReadConsistency::Linearizable)
+            .get(key.as_bytes(), ReadConsistency::Linearizable)
             .await
     };
-    Ok(Box::pin(read).await.map_err(|error| error.to_string())?.map(|entry| entry.value))
+    match Box::pin(read).await {
+        Ok(entry) => Ok(entry.map(|entry| entry.value)),
+        Err(error) if request.key.is_empty() && error.is_answer(&Answer::PermissionDenied) => Ok(None),
+        Err(error) => Err(unread(&error)),
+    }
 }

@@ -9,8 +9,9 @@ use quorate_doctor::Shell;
 use quorate_etcd::tls::IdentityError;
 use quorate_etcd::{ClientIdentity, Endpoint, EtcdLogin, SpecMember};
 use quorate_host::Question;
+use quorate_host::clients::{ClientRequest, Secret};
 use quorate_host::surroundings::ClientFiles;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use zeroize::Zeroizing;
 
 /// A CA certificate, and the certificate and key of a client.
@@ -71,34 +72,48 @@ pub async fn of_host(found: &Found) -> Vec<Credentials> {
     certificates.chain(login.map(|it| Credentials { identity: None, login: Some(it) })).collect()
 }
 
+/// What etcdctl connects with, if it has these variables.
+pub(crate) fn etcdctl_request(variables: &BTreeMap<String, Secret>) -> ClientRequest {
+    let variable = |names: &[&str]| {
+        names
+            .iter()
+            .filter_map(|name| variables.get(*name))
+            .find(|it| !it.is_empty())
+            .map(|it| (**it).to_owned())
+    };
+    let login = variable(&["USER"]).map(|user| match (user.split_once(':'), variable(&["PASSWORD"])) {
+        (Some((user, password)), None) => (user.to_owned(), password.to_owned().into()),
+        (_, password) => (user, password.unwrap_or_default().into()),
+    });
+
+    let ca = variable(&["CACERT", "CA_FILE"]);
+    let scheme = if ca.is_some() { "https" } else { "http" };
+    let url = |text: &str| if text.contains("://") { text.to_owned() } else { format!("{scheme}://{text}") };
+    ClientRequest {
+        urls: variable(&["ENDPOINTS"]).as_deref().unwrap_or("127.0.0.1:2379").split(',').map(url).collect(),
+        ca,
+        certificate: variable(&["CERT", "CERT_FILE"]),
+        private_key: variable(&["KEY", "KEY_FILE"]),
+        login,
+        ..ClientRequest::default()
+    }
+}
+
 impl Found {
     /// The certificates on its host: etcdctl's, the best one beside the member's, and the member's own. Also
     /// etcdctl's user and password.
     pub(crate) async fn credential_files(&self) -> (Vec<ClientFiles>, Option<(String, Zeroizing<String>)>) {
         let report = self.host.ask(Question { etcdctl: true, ..Question::default() }, PATIENCE).await;
-        let variables = report.map(|report| report.etcdctl).unwrap_or_default();
-        let variable = |names: &[&str]| {
-            names
-                .iter()
-                .filter_map(|name| variables.get(*name))
-                .find(|it| !it.is_empty())
-                .map(|it| (**it).to_owned())
-        };
+        let etcdctl = etcdctl_request(&report.map(|report| report.etcdctl).unwrap_or_default());
         let setting = |name| self.setup.readable(self.setup.current(name)?);
         let ca = self.files.as_ref().map(|it| it.ca.clone());
         let candidates = [
-            (
-                variable(&["CACERT", "CA_FILE"]),
-                variable(&["CERT", "CERT_FILE"]).zip(variable(&["KEY", "KEY_FILE"])),
-            ),
+            (etcdctl.ca, etcdctl.certificate.zip(etcdctl.private_key)),
             (ca.clone(), self.files.as_ref().and_then(|it| it.pair.clone())),
             (ca, setting("cert-file").zip(setting("key-file"))),
         ];
         let files = candidates.into_iter().filter_map(|(ca, pair)| Some(ClientFiles { ca: ca?, pair }));
-        let login = variable(&["USER"]).map(|user| match (user.split_once(':'), variable(&["PASSWORD"])) {
-            (Some((user, password)), None) => (user.to_owned(), Zeroizing::new(password.to_owned())),
-            (_, password) => (user, Zeroizing::new(password.unwrap_or_default())),
-        });
+        let login = etcdctl.login.map(|(user, password)| (user, Zeroizing::new((*password).to_owned())));
         (files.collect(), login)
     }
 

@@ -27,7 +27,7 @@ static SPEC: Spec = Spec::new(
 )
 .collection("quorate.etcd")
 .params(&[
-    Param::str("state").required().choices(&["stopped", "started", "renewed", "read"]).doc("`started` starts only what `stopped` has stopped. `renewed` runs `kubeadm certs renew all`, and restarts the three programs. `read` changes nothing, and returns the `urls` of etcd, `is_container`, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module), `why`, and the `certificate` of kubeadm that expires first, with `certificate_ends`."),
+    Param::str("state").required().choices(&["stopped", "started", "renewed", "read"]).doc("`started` starts only what `stopped` has stopped. `renewed` runs `kubeadm certs renew all`, and restarts the three programs. `read` changes nothing, and returns the `urls` of etcd, the `files` with which it connects there, `is_container`, `state` (`ready`, `not_ready`, `stopped`, or `left_stopped` by this module), `why`, and the `certificate` of kubeadm that expires first, with `certificate_ends`."),
     Param::list("endpoints", ParamType::Str).doc("Endpoints of the etcd cluster as `host:port`. If there are any, an API server that has none of them is not changed."),
     Param::list("urls", ParamType::Str).doc("For `started`: the URLs of etcd for an API server in a container. If it runs with others, it is created again, with all other settings as they are."),
     Param::bool("wait").default_bool(true).doc("Whether to wait until the processes have ended, or until a process of the API server with its present endpoints is ready."),
@@ -144,7 +144,9 @@ impl<'a> ControlPlane<'a> {
         let found = Outcome::ok().with("found", true).with("is_container", !self.has_pods);
         let (ends, certificate) = crate::kubeadm::first_end().filter(|_| self.has_pods).unzip();
         let found = found.with("certificate", certificate).with("certificate_ends", ends);
-        found.with("state", state).with("why", why).with("urls", urls)
+        let file = |name: &str| container::flag(&self.argv, &format!("etcd-{name}file")).map(Value::from);
+        let files = dict! {"ca" => file("ca"), "cert" => file("cert"), "key" => file("key")};
+        found.with("state", state).with("why", why).with("urls", urls).with("files", files)
     }
 
     fn with_log(&self, why: &str) -> String {

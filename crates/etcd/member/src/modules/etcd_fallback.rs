@@ -6,6 +6,7 @@
 
 mod container;
 mod former;
+mod lines;
 mod shadows;
 mod unit;
 
@@ -207,6 +208,11 @@ impl WayBack<'_> {
         let changes =
             known.map(|now| quorate_settings::changed_by_restart(&now, next.all())).unwrap_or_default();
         let (mut changed, mut differences): (Vec<String>, Vec<String>) = changes.into_iter().unzip();
+        for path in newer {
+            if let Some((text, present)) = former.text_of(path).zip(std::fs::read_to_string(path).ok()) {
+                differences.extend(lines::changed(path, text, &present, &changed));
+            }
+        }
         changed.retain(|name| next.all().contains_key(name));
 
         if differences.is_empty() {

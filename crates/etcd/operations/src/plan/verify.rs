@@ -4,6 +4,7 @@
 //! and with the command that leads on. The hosts are asked only then.
 
 use quorate_etcd::{EtcdError, MemberRole, Observation};
+use quorate_guard::Guard;
 use quorate_looking::backups::Backups;
 use quorate_looking::clients::{REFRESH, postgres_hosts};
 use quorate_looking::context::cluster::{Cluster, EtcdContext, flag, inventories};
@@ -26,10 +27,12 @@ const ALARM_DELAY: Duration = Duration::from_secs(1);
 /// How long Kubernetes may take to replace one pod.
 const ROLLOUT: Duration = Duration::from_mins(1);
 
-pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+pub(super) async fn verify(session: &mut EtcdSession<'_>, guard: &Guard) -> Result<Dict, TaskFailure> {
     if session.call.check {
         return Ok(dict! {"changed" => false, "state" => ""});
     }
+    Box::pin(watch_last_members(session, guard)).await?;
+
     let (mut began, name) = (Instant::now(), session.cluster.name().to_owned());
     let end_of_rollout = began + ROLLOUT * session.cluster.spec.members.len() as u32;
     // in a run that has changed nothing, the observation of the planner still counts
@@ -91,6 +94,23 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
         diagnose(&EtcdContext::of(session.call), &session.cluster, &mut session.reach).await.unwrap_or(why);
     Err(TaskFailure::action(format!("cluster {name} is not healthy: {problems}"))
         .because(FailureCause::Refused))
+}
+
+/// The guard watches a member before the next one stops, so nothing has watched the last one yet.
+async fn watch_last_members(session: &mut EtcdSession<'_>, guard: &Guard) -> Result<(), TaskFailure> {
+    if guard.cooldown(session.cluster.name()).is_zero() {
+        return Ok(());
+    }
+
+    let seen = session.look().await;
+    let serving = seen.members.iter().filter(|member| member.serves(session.cluster.policy.max_lag));
+    for host in serving.filter_map(|member| member.host.as_ref()) {
+        if let Err(why) = guard.end_probation(&session.reach, host).await {
+            let log = quorate_guard::host::log_command(&EtcdContext::of(session.call), host);
+            return Err(TaskFailure::action(format!("{why}: {log}")).because(FailureCause::Unhealthy));
+        }
+    }
+    Ok(())
 }
 
 /// The last lines of an operation that has ended well.

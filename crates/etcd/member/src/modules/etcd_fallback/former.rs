@@ -116,6 +116,21 @@ impl Former {
         fs::read_to_string(path).is_ok_and(|text| self.files.get(path) == Some(&text))
     }
 
+    /// The text that the process has started with, for its configuration file or a file of its unit.
+    pub(super) fn text_of(&self, path: &str) -> Option<&str> {
+        if self.launched().get("config-file").is_some_and(|own| own == path) {
+            return self.files.get(path).map(String::as_str);
+        }
+
+        let (_, name) = path.rsplit_once('/').filter(|(folder, _)| folder.contains("/systemd/"))?;
+        let shadow = self.unit_files.iter().find(|(shadow, _)| shadow.ends_with(&format!("/{name}")));
+        match shadow {
+            Some((_, text)) => text.as_deref(),
+            // It is a new drop-in.
+            None => (!self.unit_files.is_empty()).then_some(""),
+        }
+    }
+
     pub(super) fn launched(&self) -> Settings {
         from_command(&self.words, &self.variables)
     }
