@@ -22,6 +22,28 @@
   roles:
     - etcd_sync
 
+# The members below wait for the clients, and a client that is locked out may wait for a restart.
+- name: etcd-sync find members that lock clients out
+  hosts: etcd_clients_due
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - ansible.builtin.import_role:
+        name: etcd_sync
+        tasks_from: locked_out
+
+- name: etcd-sync update the configuration of these members first
+  hosts: etcd_sync_locking
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - ansible.builtin.import_role:
+        name: etcd
+      vars:
+        etcd_init: existing
+
 # before a member is replaced
 - ansible.builtin.import_playbook: etcd-clients.yml
   when: groups['etcd_clients_due'] is defined
@@ -36,10 +58,9 @@
         name: etcd_sync
         tasks_from: steps
 
-# Before healthy members are removed, so that no client loses its last endpoint. If the only clients are etcdctl and
-# Prometheus, the role etcd below is enough.
+# Before healthy members are removed, so that no client loses its last endpoint.
 - ansible.builtin.import_playbook: etcd-clients.yml
-  when: groups.etcd_clients_due is defined or groups.pgsql is defined or groups.etcd_clients is defined or etcd_client_rke_out | default('') != ''
+  when: groups.etcd_clients_due is defined
 
 - name: etcd-sync remove healthy members
   hosts: etcd_clients_due
@@ -85,6 +106,13 @@
       vars:
         etcd_cert_files: "{{ etcd_renewal.needed + etcd_renewal.beside + ['/etc/etcd/ca.crt'] }}"
       when: etcd_textfile_dir | default('') != '' and etcd_runner.has_host
+
+# After the restarts, which may be what a client that does not work is waiting for. If the only clients are etcdctl and
+# Prometheus, the role etcd above is enough.
+- ansible.builtin.import_playbook: etcd-clients.yml
+  when:
+    - groups.etcd_clients_due is not defined
+    - groups.pgsql is defined or groups.etcd_clients is defined or etcd_client_rke_out | default('') != ''
 
 - name: etcd-sync update monitoring
   hosts: infra
