@@ -24,6 +24,9 @@ pub(super) struct Former {
     pub(super) process: (i64, u64),
     /// With the whole path of its program.
     pub(super) words: Vec<String>,
+    /// The path by which its program was called, which may be a link.
+    #[serde(default)]
+    pub(super) called: String,
     pub(super) variables: Vec<(String, String)>,
     pub(super) directory: String,
     pub(super) owner: (u32, u32),
@@ -60,11 +63,13 @@ impl Former {
     /// `None` if it has ended.
     pub(super) fn of(process: Process) -> Option<Self> {
         let mut words = process.words("cmdline");
+        let called = words.first()?.clone();
         process.link("exe").trim_end_matches(" (deleted)").clone_into(words.first_mut()?);
         let owner = process.identity()?;
         let mut former = Self {
             process: (process.0, process.ticks()?),
             words,
+            called,
             variables: variables(process),
             directory: process.link("cwd"),
             owner: (owner.uid, owner.gid),

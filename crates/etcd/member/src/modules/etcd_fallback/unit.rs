@@ -86,7 +86,17 @@ fn systemctl(ctx: &Ctx, words: &[&str]) -> Result<(), Failure> {
 }
 
 fn text(former: &Former) -> String {
-    let command: Vec<String> = former.words.iter().map(|word| quoted(word).replace('$', "$$")).collect();
+    // The role keeps the program that a unit names, and an upgrade changes only the link to it.
+    let mut words = former.words.clone();
+    let called = Path::new(&former.called);
+    if let Some(program) = words.first_mut()
+        && called.is_absolute()
+        && called.canonicalize().is_ok_and(|real| real == Path::new(program))
+    {
+        program.clone_from(&former.called);
+    }
+
+    let command: Vec<String> = words.iter().map(|word| quoted(word).replace('$', "$$")).collect();
     let mut lines = vec![
         "# etcd did not serve with its changed files, so Quorate has started it as before. `quorate restart` deletes this.".to_owned(),
         "[Service]\nExecStart=\nEnvironment=\nEnvironmentFile=".to_owned(),
@@ -120,6 +130,21 @@ fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn link_to_the_program_stays_while_it_leads_there() {
+        let folder = tempfile::tempdir().unwrap();
+        let [link, old, new] =
+            ["current", "old", "new"].map(|name| folder.path().canonicalize().unwrap().join(name));
+        std::fs::write(&new, "").unwrap();
+        std::os::unix::fs::symlink(&new, &link).unwrap();
+
+        for (ran, starts) in [(&new, &link), (&old, &old)] {
+            let (words, called) = (vec![ran.display().to_string()], link.display().to_string());
+            let text = text(&Former { words, called, ..Former::default() });
+            assert!(text.contains(&format!("ExecStart=\"{}\"", starts.display())), "{text}");
+        }
+    }
 
     #[test]
     fn words_of_a_process_stay_words_of_the_unit() {
