@@ -77,6 +77,14 @@
     etcd_verify_purged: "{{ etcd_here }}"
     etcd_leaves_others: "{{ etcd_removing and 'etcd_launch' not in ansible_run_tags and etcd_rest != [] }}"
   tasks:
+    - name: Restart the vip-managers that have lost their watch
+      ansible.builtin.include_role:
+        name: etcd_bound
+        tasks_from: watches
+      vars:
+        etcd_stopped: "{{ etcd_here }}"
+      when: etcd_leaves_others and inventory_hostname == etcd_speaker and etcd_patronis != []
+
     - ansible.builtin.import_role:
         name: etcd
         tasks_from: verify_all

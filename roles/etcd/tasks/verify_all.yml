@@ -4,13 +4,6 @@
 #   etcd_verify_purged    hosts whose members this run has purged
 - ansible.builtin.import_tasks: verify.yml
 
-- ansible.builtin.include_role:
-    name: etcd_bound
-    tasks_from: watches
-  vars:
-    etcd_stopped: "{{ etcd_verify_purged }}"
-  when: etcd_verified is not skipped and etcd_verify_purged is defined
-
 - name: Check that the clients work
   etcd_client_plan:
     request: verify
