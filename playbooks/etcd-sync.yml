@@ -22,9 +22,9 @@
   roles:
     - etcd_sync
 
-# The members below wait for the clients, and a client that is locked out may wait for a restart.
+# The plays below wait for the clients, and a client that is locked out may be waiting for a restart or for its user.
 - name: etcd-sync find members that lock clients out
-  hosts: etcd_clients_due
+  hosts: etcd
   gather_facts: false
   become: true
   any_errors_fatal: true
@@ -32,8 +32,9 @@
     - ansible.builtin.import_role:
         name: etcd_sync
         tasks_from: locked_out
+      when: "'etcd_clients_due' in group_names or etcd_auth is defined"    # otherwise the clients come last anyway
 
-- name: etcd-sync update the configuration of these members first
+- name: etcd-sync update the configuration and the users of these members first
   hosts: etcd_sync_locking
   gather_facts: false
   become: true
@@ -43,6 +44,11 @@
         name: etcd
       vars:
         etcd_init: existing
+
+    - name: Create the users, or turn authentication off
+      ansible.builtin.include_role:
+        name: etcd_auth
+      when: etcd_auth is defined
 
 # before a member is replaced
 - ansible.builtin.import_playbook: etcd-clients.yml
