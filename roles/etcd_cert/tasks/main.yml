@@ -58,7 +58,7 @@
       rest: "{{ etcd_rest }}"
       renew_days: "{{ pki_renew_days | default(90) | int }}"
       directory: "{{ pki_dir }}"
-      files: "{{ query('ansible.builtin.fileglob', pki_dir ~ '/ca.*') | map('basename') | list + (['ca.key'] if etcd_node_signs else []) }}"
+      files: "{{ [pki_dir] | product(['ca.key', 'ca.next.crt', 'ca.expired.crt']) | map('join', '/') | select('file') | map('basename') | list + (['ca.key'] if etcd_node_signs else []) }}"
       is_external: "{{ pki_ca_file | default('') != '' }}"
       has_expired: "{{ etcd_ca_now.expired | default(false) }}"
       not_after: "{{ etcd_ca_now.not_after | default('') }}"

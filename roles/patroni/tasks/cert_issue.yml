@@ -1,7 +1,7 @@
 # etcd trusts only the CA of its cluster: with a certificate of another one, Patroni could not connect.
 - name: Check that the controller has the CA of the etcd cluster
   ansible.builtin.assert:
-    that: not pg_etcd_tls or query('ansible.builtin.fileglob', pki_dir ~ '/ca.crt') | length > 0
+    that: not pg_etcd_tls or (pki_dir ~ '/ca.crt') is file
     fail_msg: >-
       {{ pki_dir }}/ca.crt, the CA of etcd cluster {{ pg_etcd_cluster }}, is missing. Nothing was changed. Copy the folder {{ pki_dir }} from the controller that created
       the cluster. If the cluster does not exist yet, create it with quorate sync, which also creates the CA

@@ -2,7 +2,7 @@
 # be removed from it.
 - name: Check that pki_ca_file exists
   ansible.builtin.assert:
-    that: query('ansible.builtin.fileglob', pki_ca_file) | length == 1
+    that: pki_ca_file is file or lookup('ansible.builtin.file', pki_ca_file, errors='ignore') | default('', true) != ''
     fail_msg: "the pki_ca_file {{ pki_ca_file }} does not exist on the controller. Nothing was changed"
     quiet: true
 

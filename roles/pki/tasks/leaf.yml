@@ -44,7 +44,7 @@
           the same command again. If the key is lost, replace the CA with quorate renew --ca, which restarts the members one by one
         quiet: true
       vars: &away
-        pki_signs: "{{ query('ansible.builtin.fileglob', pki_dir ~ '/ca.key') | length > 0 }}"
+        pki_signs: "{{ (pki_dir ~ '/ca.key') is file }}"
         pki_unnamed: >-
           {{ pki_sans | default([]) | reject('search', '^IP:.*:') | difference(pki_present.subject_alt_name | default([], true)) | list }}
         pki_lacks: >-
