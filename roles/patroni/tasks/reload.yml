@@ -7,9 +7,11 @@
       - -c
       - |
         systemctl -q is-active patroni || { echo stopped; exit; }
-        started=$(systemctl show --timestamp=us+utc -p ExecMainStartTimestamp --value patroni)
+        # before release 247, systemd prints only seconds
+        moment() { systemctl show --timestamp=us+utc -p "$1" --value patroni 2>/dev/null || TZ=UTC systemctl show -p "$1" --value patroni; }
+        started=$(moment ExecMainStartTimestamp)
         [ -z "$(find /run/patroni-had-login -newermt "$started" 2>/dev/null)" ] || { echo keeps its login; exit; }
-        since=$(systemctl show --timestamp=us+utc -p StateChangeTimestamp --value patroni) && [ -n "$since" ] || exit 0
+        since=$(moment StateChangeTimestamp) && [ -n "$since" ] || exit 0
         find /etc/patroni/config.yml /etc/patroni/tls -type f -newermt "$since"
   register: pg_unread
   changed_when: false

@@ -6,7 +6,9 @@
       - -c
       - |
         systemctl -q is-active vip-manager || { echo stopped; exit; }
-        since=$(systemctl show --timestamp=us+utc -p ActiveEnterTimestamp --value vip-manager) && [ -n "$since" ] || exit 0
+        # before release 247, systemd prints only seconds
+        moment() { systemctl show --timestamp=us+utc -p "$1" --value vip-manager 2>/dev/null || TZ=UTC systemctl show -p "$1" --value vip-manager; }
+        since=$(moment ActiveEnterTimestamp) && [ -n "$since" ] || exit 0
         find /etc/default/vip-manager.yml /etc/systemd/system/vip-manager.service /etc/patroni/tls -type f -newermt "$since"
   register: pg_vip_unread
   changed_when: false
