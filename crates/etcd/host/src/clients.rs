@@ -1,5 +1,6 @@
 //! The clients of etcd on a host.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
@@ -43,6 +44,10 @@ pub struct PostgresClients {
     pub hostname: String,
     /// The addresses of the host.
     pub addresses: Vec<IpAddr>,
+    /// Its interfaces by name, each with its addresses and the lengths of their prefixes.
+    pub interfaces: BTreeMap<String, Vec<(IpAddr, u8)>>,
+    /// The TCP sockets at which its programs listen.
+    pub listeners: Vec<SocketAddr>,
     /// Each Patroni that runs or is set up.
     pub patronis: Vec<Patroni>,
     /// Each vip-manager that runs or is meant to.

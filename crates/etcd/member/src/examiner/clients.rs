@@ -34,6 +34,8 @@ pub(super) fn postgres(ctx: &Ctx) -> Result<PostgresClients, quorate_host::Unrea
     Ok(PostgresClients {
         hostname: text("/proc/sys/kernel/hostname").trim().to_owned(),
         addresses: addresses(),
+        interfaces: super::network::interfaces(),
+        listeners: super::network::sockets_of_thread(),
         patronis: patroni::find(ctx, &processes)?,
         vip_managers: vip::find(ctx, &processes)?,
     })

@@ -182,6 +182,18 @@ pub(super) fn addresses() -> Vec<IpAddr> {
     quorate_system::netlink::addresses().unwrap_or_default().iter().map(|it| it.local).collect()
 }
 
+/// The interfaces by name, also those without an address.
+pub(super) fn interfaces() -> BTreeMap<String, Vec<(IpAddr, u8)>> {
+    let addresses = quorate_system::netlink::addresses().unwrap_or_default();
+    let describe = |line: &str| {
+        let name = line.split_once(':')?.0.trim();
+        let number = quorate_system::netlink::interface_number(name)?;
+        let own = addresses.iter().filter(|it| it.interface == number);
+        Some((name.to_owned(), own.map(|it| (it.local, it.prefix)).collect()))
+    };
+    text("/proc/thread-self/net/dev").lines().filter_map(describe).collect()
+}
+
 /// The lines that may drop or delay packets, by the program that manages them.
 pub(super) fn filters(ctx: &Ctx) -> Reading<Filters> {
     let lines = |words: &[&str], marks: &[&str]| -> Result<Vec<String>, Unread> {

@@ -143,7 +143,12 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
 
 fn data_directory(config: &str) -> Option<&str> {
     let value = config.lines().find_map(|line| line.trim_start().strip_prefix("data_dir:"))?;
-    Some(value.split(" #").next()?.trim().trim_matches(['"', '\''])).filter(|path| !path.is_empty())
+    let value = value.trim();
+    let path = match value.chars().next()? {
+        quote @ ('"' | '\'') => value[1..].split(quote).next()?,
+        _ => value.split(" #").next()?.trim(),
+    };
+    Some(path).filter(|path| !path.is_empty())
 }
 
 /// Patroni opens its REST API only after etcd has answered. Without a sign in its log, it gets 30 s for that.
