@@ -8,7 +8,7 @@
 #
 #   pg_address   address at which clients and replicas connect. Default: ansible_host, or else the host's name
 
-pg_version: "{{ {'12': 15, '13': 17, '24': 16, '26': 18, '9': 17, '10': 17}[ansible_facts.distribution_major_version] | default(15) }}"  # major version; by default, that of Debian's and Ubuntu's repositories, and 17 on the Red Hat family
+pg_version: "{{ pg_found.version | default({'12': 15, '13': 17, '22': 14, '24': 16, '26': 18, '8': 17, '9': 17, '10': 17}[ansible_facts.distribution_major_version] | default(15)) }}"  # major version; by default, that of the cluster's data; for a new cluster, that of Debian's and Ubuntu's repositories, and 17 on the Red Hat family
 pg_port: 5432               # port of PostgreSQL
 pg_api_port: 8008           # port of Patroni's REST API
 pg_data: /data/postgres     # data directory

@@ -17,8 +17,8 @@ argument_specs:
         description: The primary initializes the cluster. Later, Patroni decides which instance is the primary.
       pg_version:
         type: int
-        default: "{{ {'12': 15, '13': 17, '24': 16, '26': 18, '9': 17, '10': 17}[ansible_facts.distribution_major_version] | default(15) }}"
-        description: Major version of PostgreSQL.
+        default: "{{ pg_found.version | default({'12': 15, '13': 17, '22': 14, '24': 16, '26': 18, '8': 17, '9': 17, '10': 17}[ansible_facts.distribution_major_version] | default(15)) }}"
+        description: Major version of PostgreSQL. By default that of the cluster's data, or else that of the distribution.
       pg_address:
         type: str
         description: Address at which clients and replicas connect. By default `ansible_host`, or else the host's name.
@@ -42,7 +42,7 @@ argument_specs:
         type: list
         elements: str
         default: [samenet]
-        description: Networks from which clients may log in with a password, as in `pg_hba.conf`.
+        description: Networks from which clients may log in with a password, as in `pg_hba.conf`. The instances of the inventory may always replicate.
       pg_ttl:
         type: int
         default: 30

@@ -41,3 +41,18 @@
     request: secrets
   run_once: true
   when: lookup('ansible.builtin.env', 'AWX_ISOLATED_DATA_DIR') != ''
+
+- ansible.builtin.import_tasks: check.yml
+
+- ansible.builtin.import_role:
+    name: vip_manager
+    tasks_from: check
+
+- name: Try the ports between the instances
+  etcd_patroni:
+    state: reachable
+    cluster: "{{ pg_etcd_cluster }}"
+    hosts: "{{ pg_hosts }}"
+    "on": "{{ pg_here }}"
+  any_errors_fatal: true
+  when: inventory_hostname == pg_speaker and pg_hosts | length > 1

@@ -8,27 +8,28 @@
       pgsql to group etcd_clients, and add the file to etcd_client_more, so that only its etcd endpoints are updated. To let pgsql.yml configure Patroni, rename the file first
     quiet: true
 
+- ansible.builtin.import_tasks: check.yml
+
 - ansible.builtin.import_tasks: members.yml
 
 - ansible.builtin.import_tasks: secrets.yml
 
-# Patroni keeps its token at a reload. etcd may reject it even with authentication off, and without a login Patroni cannot get rid of it.
-# So reload.yml leaves such a Patroni alone, until follow.yml restarts it.
-- name: Check whether Patroni has a login
-  ansible.builtin.command:
-    argv: [sh, -c, "sed -n '/^etcd3:/,/^[a-z]/p' /etc/patroni/config.yml 2>/dev/null | grep -c '^  username:'; true"]
-  register: pg_had_login
-  changed_when: false
-  check_mode: false
+- name: Change the running Patronis one at a time, and verify each
+  etcd_patroni:
+    state: configured
+    cluster: "{{ pg_etcd_cluster }}"
+    hosts: "{{ pg_hosts }}"
+    "on": "{{ pg_examined }}"
+    timeout: "{{ etcd_client_timeout | default(60) }}"
+  vars:
+    pg_patroni_text: "{{ lookup('ansible.builtin.template', 'patroni.yml.j2') }}"
+  register: pg_rolled
+  any_errors_fatal: true
+  when: inventory_hostname == pg_examined | first
 
-- name: Record that Patroni loses its login
-  ansible.builtin.file:
-    path: /run/patroni-had-login
-    state: touch
-    mode: "0644"
-  when: pg_had_login.stdout == '1' and not pg_etcd_logs_in
+- ansible.builtin.import_tasks: lost_login.yml
 
-# Patroni reads the endpoints of etcd only when it starts (follow.yml).
+# What is left: instances that do not run, and the settings for etcd, which Patroni reads only when it starts (follow.yml).
 - name: Write Patroni's configuration
   ansible.builtin.template:
     src: patroni.yml.j2

@@ -5,7 +5,7 @@
 - name: Check whether the PostgreSQL cluster exists
   etcd_key:
     cluster: "{{ pg_etcd_cluster }}"
-    name: "{{ pg_namespace | regex_replace('/*$', '') }}/{{ pg_cluster }}/initialize"
+    name: "{{ pg_keys }}initialize"
     state: absent
   register: pg_initialized
   check_mode: true    # nothing is deleted

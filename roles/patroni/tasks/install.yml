@@ -1,3 +1,5 @@
+- ansible.builtin.import_tasks: found.yml    # for pg_version
+
 # By default, Debian's package creates and starts a cluster `main`. The unit of Patroni's package does not start without a
 # configuration.
 - name: Create the directory for settings of postgresql-common

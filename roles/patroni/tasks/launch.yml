@@ -7,19 +7,25 @@
   register: pg_start_primary
   when: pg_role == 'primary'
 
-- name: Wait until the cluster has a primary
-  ansible.builtin.command:
-    argv: [patronictl, -c, /etc/patroni/config.yml, list, -f, json]
-  register: pg_list
-  changed_when: false
-  check_mode: false
-  until: >-
-    pg_list.rc == 0
-    and pg_list.stdout | from_json | selectattr('Role', 'equalto', 'Leader')
-      | selectattr('State', 'equalto', 'running') | length == 1
-  retries: "{{ pg_launch_timeout | int // 2 }}"
-  delay: 2
-  when: pg_role == 'primary'
+- when: pg_role == 'primary'
+  block:
+    - name: Wait until the cluster has a primary
+      ansible.builtin.command:
+        argv: [patronictl, -c, /etc/patroni/config.yml, list, -f, json]
+      register: pg_list
+      changed_when: false
+      check_mode: false
+      until: >-
+        pg_list.rc == 0
+        and pg_list.stdout | from_json | selectattr('Role', 'equalto', 'Leader')
+          | selectattr('State', 'equalto', 'running') | length == 1
+      retries: "{{ pg_launch_timeout | int // 2 }}"
+      delay: 2
+  rescue:
+    - ansible.builtin.import_tasks: timed_out.yml
+      vars:
+        pg_awaited: "cluster {{ pg_cluster }} has no primary"
+        pg_awaited_unit: patroni
 
 - name: Start Patroni on replicas
   ansible.builtin.systemd_service:
@@ -31,15 +37,21 @@
 
 - ansible.builtin.import_tasks: reload.yml
 
-- name: Wait until the instance is running
-  ansible.builtin.command:
-    argv: [patronictl, -c, /etc/patroni/config.yml, list, -f, json]
-  register: pg_list
-  changed_when: false
-  check_mode: false
-  until: >-
-    pg_list.rc == 0
-    and pg_list.stdout | from_json | selectattr('Member', 'equalto', pg_name)
-      | selectattr('State', 'in', ['running', 'streaming']) | length == 1
-  retries: "{{ pg_launch_timeout | int // 2 }}"
-  delay: 2
+- block:
+    - name: Wait until the instance is running
+      ansible.builtin.command:
+        argv: [patronictl, -c, /etc/patroni/config.yml, list, -f, json]
+      register: pg_list
+      changed_when: false
+      check_mode: false
+      until: >-
+        pg_list.rc == 0
+        and pg_list.stdout | from_json | selectattr('Member', 'equalto', pg_name)
+          | selectattr('State', 'in', ['running', 'streaming']) | length == 1
+      retries: "{{ pg_launch_timeout | int // 2 }}"
+      delay: 2
+  rescue:
+    - ansible.builtin.import_tasks: timed_out.yml
+      vars:
+        pg_awaited: "{{ pg_name }} is not running"
+        pg_awaited_unit: patroni

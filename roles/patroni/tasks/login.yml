@@ -7,7 +7,7 @@
         cluster: "{{ pg_etcd_cluster }}"
         name: patroni
         permissions:
-          - { key: "{{ pg_namespace | regex_replace('/*$', '') }}/", recursive: true, permission: readwrite }
+          - { key: "{{ pg_all_keys }}", recursive: true, permission: readwrite }
         append: true
 
     - name: Create Patroni's user in etcd

@@ -1,5 +1,22 @@
-# Gives a Patroni and a vip-manager that pgsql.yml has set up the present members of etcd, and their login.
-- ansible.builtin.import_tasks: conf.yml
+# Gives a Patroni and a vip-manager that pgsql.yml has set up the present members of etcd, and their login. Other edits of the inventory
+# wait for pgsql.yml, which verifies them.
+- ansible.builtin.import_tasks: look.yml
+
+- ansible.builtin.import_tasks: members.yml
+
+- ansible.builtin.import_tasks: secrets.yml
+
+- ansible.builtin.import_tasks: lost_login.yml
+
+- name: Write Patroni's settings for etcd
+  ansible.builtin.replace:
+    path: /etc/patroni/config.yml
+    regexp: "{{ lines }}"
+    replace: "{{ lookup('ansible.builtin.template', 'patroni.yml.j2') | regex_search(lines) | default('', true) | replace(backslash, backslash * 2) }}"
+  vars:
+    lines: '(?m)^etcd3:.*\n(?:[ -].*\n)*'
+    backslash: '\'
+  register: pg_conf
 
 - ansible.builtin.import_tasks: login.yml
 

@@ -1,10 +1,15 @@
-# Internal variables; do not set them. All are computed from the inventory alone, so that every tag works by itself.
+# Internal variables; do not set them. Each tag computes what it needs, so that it works by itself.
 pg_hosts: >-
   {{ groups['pgsql'] | map('extract', hostvars)
      | selectattr('pg_cluster', 'defined') | selectattr('pg_cluster', 'equalto', pg_cluster)
      | sort(attribute='pg_seq') | map(attribute='inventory_hostname') | list }}
-pg_speaker: "{{ pg_hosts | select('in', ansible_play_hosts) | first }}"    # runs the tasks that run once for each cluster
+pg_speaker: "{{ pg_here | first }}"    # runs the tasks that run once for each cluster
+pg_here: "{{ pg_hosts | select('in', ansible_play_hosts) | list }}"
+pg_examined: "{{ pg_here | map('extract', hostvars) | selectattr('pg_found.refusals', 'defined') | map(attribute='inventory_hostname') | list }}"
 pg_name: "{{ pg_cluster }}-{{ pg_seq }}"
+# Where Patroni has its keys in etcd, with one `/` at each end: those of all clusters, and those of this one.
+pg_all_keys: "{{ ('/' ~ pg_namespace ~ '/') | regex_replace('/+', '/') }}"
+pg_keys: "{{ (pg_all_keys ~ pg_cluster ~ '/') | regex_replace('/+', '/') }}"
 # Uses hostvars, since in a delegated task, ansible_host is that of the other host.
 pg_dialled: >-
   {{ hostvars[inventory_hostname].pg_address

@@ -2,7 +2,7 @@
 #
 #   pg_vip_address   address with prefix length, such as 10.10.10.2/24, the same on all hosts of the cluster
 
-pg_vip_interface: eth0      # network interface for the virtual IP
+pg_vip_interface: "{{ pg_found.interface | default('auto') }}"  # network interface for the virtual IP; auto: the one in its network, or else the one with pg_address
 
 # vip-manager 2.0 or later is needed, since 1.x cannot read Patroni's keys (it uses the v2 API). In Debian 13 the package is
 # vip-manager2, in PGDG's repositories for the Red Hat family vip-manager. Debian 12 has no such package: set pg_vip_deb there.

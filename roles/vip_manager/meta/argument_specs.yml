@@ -7,8 +7,8 @@ argument_specs:
         description: Virtual IP with prefix length, such as 10.10.10.2/24. Hosts without this variable get none.
       pg_vip_interface:
         type: str
-        default: eth0
-        description: Network interface for the virtual IP.
+        default: "{{ pg_found.interface | default('auto') }}"
+        description: Network interface for the virtual IP. By default, or with `auto`, the one in its network, or else the one with the instance's address.
       pg_vip_package:
         type: str
         default: "{{ 'vip-manager' if ansible_facts.os_family | default('') == 'RedHat' else 'vip-manager2' }}"

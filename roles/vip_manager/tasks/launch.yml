@@ -12,10 +12,19 @@
       - "{{ pg_vip_unit | default({}) }}"
       - "{{ pg_vip_conf | default({}) }}"
       - "{{ pg_certs | default({}) }}"
+  register: pg_vip_started
   throttle: 1
 
-- name: Wait until PostgreSQL answers on the virtual IP
-  ansible.builtin.wait_for:
-    host: "{{ pg_vip_address | split('/') | first }}"
-    port: "{{ pg_port }}"
-    timeout: "{{ pg_launch_timeout }}"
+- block:
+    - name: Wait until PostgreSQL answers on the virtual IP
+      ansible.builtin.wait_for:
+        host: "{{ pg_vip_address | split('/') | first }}"
+        port: "{{ pg_port }}"
+        timeout: "{{ pg_launch_timeout }}"
+  rescue:
+    - ansible.builtin.import_role:
+        name: patroni
+        tasks_from: timed_out
+      vars:
+        pg_awaited: "PostgreSQL does not answer at the virtual IP {{ pg_vip_address | split('/') | first }}"
+        pg_awaited_unit: vip-manager

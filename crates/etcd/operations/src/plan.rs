@@ -8,7 +8,7 @@
 mod addresses;
 mod cluster_steps;
 mod operation;
-mod ports;
+pub(crate) mod ports;
 mod preparation;
 mod released;
 mod removal;

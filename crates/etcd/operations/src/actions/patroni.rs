@@ -8,14 +8,21 @@
 //! on the hosts. Every wait has a deadline.
 //!
 //! Not here: the processes on hosts ([`host`]), Patroni's keys ([`keys`]), changes to configurations that Quorate did not
-//! write ([`adopted`]), and which Patroni restarts next (`quorate_planner::clients`). Roles write their own files.
+//! write ([`adopted`]), and which Patroni restarts next (`quorate_planner::clients`). The steps of `pgsql.yml` are
+//! [`examine`], [`roll`] and [`verify`]; its roles render the files.
 
 mod adopted;
+mod examine;
+mod machine;
+mod network;
 mod pause;
 mod restored;
+mod roll;
+mod verify;
 
 use futures::future::join_all;
 use quorate_guard::Guard;
+use quorate_looking::context::arguments::checked;
 use quorate_looking::context::cluster::{EtcdContext, flag, text};
 use quorate_looking::patroni::host::{self, Instance};
 use quorate_looking::patroni::keys::{self, Store};
@@ -35,6 +42,18 @@ use std::time::{Duration, Instant};
 const VIP_DELAY: Duration = Duration::from_secs(2);
 
 pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, TaskFailure> {
+    // these need no etcd cluster
+    let args = checked(call)?;
+    match args.text("state") {
+        "examined" => return Box::pin(examine::examined(call, &args)).await,
+        "verified" => return Box::pin(verify::verified(call, &args)).await,
+        "explained" => {
+            let errors = verify::last_errors(&EtcdContext::of(call), call.host, args.text("program")).await;
+            return Ok(dict! {"changed" => false, "last_errors" => errors});
+        }
+        _ => {}
+    }
+
     let session = EtcdSession::open(call).await?;
     let args = &session.args;
     let seconds = |name| Duration::from_secs(args.int(name).unwrap_or(0).clamp(1, 86_400) as u64);
@@ -60,6 +79,12 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
         changes: Vec::new(),
         warnings: Vec::new(),
     };
+
+    match state.as_str() {
+        "reachable" => return Box::pin(examine::reachable(&work.store.session)).await,
+        "configured" => return Box::pin(work.roll()).await,
+        _ => {}
+    }
 
     let mut found = work.find(&hosts, required).await?;
     if state == "idle" {

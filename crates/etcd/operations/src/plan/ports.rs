@@ -1,6 +1,8 @@
-//! Tries the ports between hosts before a member is created, and opens them if `etcd_firewall` is `open`.
+//! Tries the ports between hosts before a member or an instance of PostgreSQL is created, and opens them if
+//! `etcd_firewall` is `open`.
 //!
-//! A closed peer port refuses the operation; a client port that is closed to a known client is a warning.
+//! A closed port between members or between instances refuses the operation; a client port that is closed to a known client
+//! is a warning.
 //!
 //! **Invariants.** What could not be tried counts as open. A rule is added only for a connection that has failed.
 
@@ -20,13 +22,26 @@ use quorate_report::Event;
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// A connection from one host to a member's port.
+/// A connection from one host to a port of another.
 #[derive(Clone, Copy)]
-struct Way<'a> {
-    from: &'a str,
-    to: &'a SpecMember,
-    url: &'a Endpoint,
+pub(crate) struct Way<'a> {
+    pub(crate) from: &'a str,
+    pub(crate) to: &'a str,
+    pub(crate) url: &'a Endpoint,
+    pub(crate) port: Port,
+    /// Its program does not listen yet, so the helper answers in its place.
+    pub(crate) is_new: bool,
+}
+
+/// What a port is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Port {
+    Peer,
+    Client,
+    /// PostgreSQL, or Patroni's REST API.
+    Instance,
 }
 
 /// For the hosts that get a member by this plan.
@@ -79,17 +94,57 @@ async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) ->
     clients.extend(members.iter().filter(|_| opens).map(|member| member.host.clone()));
     clients.sort();
     clients.dedup();
+
+    let is_new = |host: &str| new.iter().any(|it| it == host);
     let mut ways = Vec::new();
     for &to in &members {
-        ways.extend(members.iter().map(|from| Way { from: &from.host, to, url: &to.peer }));
-        ways.extend(clients.iter().map(|from| Way { from, to, url: &to.client }));
+        let way = |from, url, port| Way { from, to: &to.host, url, port, is_new: is_new(&to.host) };
+        ways.extend(members.iter().map(|from| way(from.host.as_str(), &to.peer, Port::Peer)));
+        ways.extend(clients.iter().map(|from| way(from.as_str(), &to.client, Port::Client)));
     }
-    let is_new = |host: &str| new.iter().any(|it| it == host);
-    ways.retain(|way| way.from != way.to.host && !way.url.address().is_loopback());
     // the hosts are not in the networks of containers
-    ways.retain(|way| inventory::unless_off(&context.scope(&way.to.host), "etcd_published"));
-    ways.retain(|way| opens || is_new(way.from) || is_new(&way.to.host));
-    let mut failed = try_all(context, &ways, new).await;
+    ways.retain(|way| inventory::unless_off(&context.scope(way.to), "etcd_published"));
+
+    let what = format!(
+        "the members of cluster {} could not reach each other, so none was added or removed",
+        session.cluster.name()
+    );
+    require(session, ways, new, opens, &what).await
+}
+
+/// The same for the instances of a PostgreSQL cluster. Their hosts follow `etcd_firewall` of the etcd cluster, unless
+/// they have their own.
+pub(crate) async fn between_instances(
+    session: &EtcdSession<'_>,
+    ways: Vec<Way<'_>>,
+    new: &[String],
+) -> Result<(), TaskFailure> {
+    let (call, context) = (session.call, &EtcdContext::of(session.call));
+    let of_members = || text(&context.scope(&session.cluster.spec.members.first()?.host), "etcd_firewall");
+    let setting = text(call.scope, "etcd_firewall").or_else(of_members).unwrap_or_default();
+    if setting == "ignore" {
+        return Ok(());
+    }
+
+    let cluster = text(call.scope, "pg_cluster").unwrap_or_default();
+    let what = format!("the instances of {cluster} could not reach each other, so none was changed");
+    require(session, ways, new, setting == "open", &what).await
+}
+
+/// Fails if a way is closed that a `new` host or port needs. The message begins with `what`.
+async fn require(
+    session: &EtcdSession<'_>,
+    mut ways: Vec<Way<'_>>,
+    new: &[String],
+    opens: bool,
+    what: &str,
+) -> Result<(), TaskFailure> {
+    let (call, context) = (session.call, &EtcdContext::of(session.call));
+    let is_needed = |way: &Way<'_>| way.is_new || new.iter().any(|host| host == way.from);
+    ways.retain(|way| way.from != way.to && !way.url.address().is_loopback());
+    ways.retain(|way| opens || is_needed(way));
+
+    let mut failed = try_all(context, &ways).await;
     if opens && !failed.is_empty() {
         let is_dry = call.check && context.run.saved_plan.get().is_none() || session.args.bool("show");
         let mut again = Vec::new();
@@ -97,12 +152,13 @@ async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) ->
             let is_open = open(session, way, probe, is_dry).await;
             again.extend((!is_dry || !is_open).then_some(*way));
         }
-        failed = try_all(context, &again, new).await;
+        failed = try_all(context, &again).await;
     }
+
     let mut refusals = Vec::new();
     for (way, probe) in &failed {
-        let line = describe(context, way, probe, is_new(&way.to.host)).await;
-        if *way.url == way.to.peer && (is_new(way.from) || is_new(&way.to.host)) {
+        let line = describe(context, way, probe).await;
+        if way.port != Port::Client && is_needed(way) {
             refusals.push(line);
         } else {
             call.run.emit(Event::Warning(line));
@@ -111,41 +167,40 @@ async fn check(session: &EtcdSession<'_>, new: &[String], serving: &[String]) ->
     if refusals.is_empty() {
         return Ok(());
     }
+
     let hint = if opens || failed.iter().all(|(_, probe)| probe.address.is_none()) {
         ""
     } else {
         "`etcd_firewall: open` in the inventory lets Quorate open the ports, and "
     };
     Err(TaskFailure::action(format!(
-        "the members of cluster {} could not reach each other, so none was added or removed:\n  {}\n{hint}`etcd_firewall: ignore` turns this check off",
-        session.cluster.name(),
+        "{what}:\n  {}\n{hint}`etcd_firewall: ignore` turns this check off",
         refusals.join("\n  ")
     ))
     .because(FailureCause::Refused))
 }
 
-/// The ways that fail. Meanwhile, the helpers on the `new` hosts answer in the place of their members.
-async fn try_all<'a>(context: &EtcdContext, ways: &[Way<'a>], new: &[String]) -> Vec<(Way<'a>, Probe)> {
-    let listen = async |host: &String, is_on: bool| {
-        let own = ways.iter().filter(|way| way.to.host == *host);
-        let ports: std::collections::BTreeSet<i64> = own.map(|way| way.url.address().port.into()).collect();
+/// The ways that fail. Meanwhile, the helpers answer at the new ports.
+async fn try_all<'a>(context: &EtcdContext, ways: &[Way<'a>]) -> Vec<(Way<'a>, Probe)> {
+    let mut new = BTreeMap::<&str, BTreeSet<i64>>::new();
+    for way in ways.iter().filter(|way| way.is_new) {
         // the published port of a container does not pass the rules for the host's own programs
-        if ports.is_empty()
-            || !matches!(inventory::runtime(&context.scope(host)), Runtime::Systemd | Runtime::StaticPod)
-        {
-            return Vec::new();
+        let runtime = inventory::runtime(&context.scope(way.to));
+        if way.port == Port::Instance || matches!(runtime, Runtime::Systemd | Runtime::StaticPod) {
+            new.entry(way.to).or_default().insert(way.url.address().port.into());
         }
-        let ports: Value = ports.into_iter().filter(|_| is_on).collect();
+    }
+
+    let listen = async |host: &str, ports: Value| -> Vec<i64> {
         let args = dict! {"gather" => "listen", "listen" => ports};
         let result = script::module(context, host, "etcd_survey", args, false).await.unwrap_or_default();
         let free = result.get("survey").and_then(Value::as_list).unwrap_or_default();
         free.iter().filter_map(Value::as_int).collect()
     };
-    let free = join_all(new.iter().map(|host| listen(host, true))).await;
+    let free = join_all(new.iter().map(|(host, ports)| listen(host, ports.iter().copied().collect()))).await;
     let is_answered = |way: &&Way<'_>| {
-        new.iter()
-            .position(|host| *host == way.to.host)
-            .is_none_or(|at| free[at].contains(&i64::from(way.url.address().port)))
+        let port = i64::from(way.url.address().port);
+        !way.is_new || new.keys().zip(&free).any(|(host, free)| *host == way.to && free.contains(&port))
     };
     let try_one = async |way: &Way<'a>| {
         let failure = async || {
@@ -158,7 +213,7 @@ async fn try_all<'a>(context: &EtcdContext, ways: &[Way<'a>], new: &[String]) ->
         Some((*way, failure().await?))
     };
     let failed = join_all(ways.iter().filter(is_answered).map(try_one)).await;
-    join_all(new.iter().map(|host| listen(host, false))).await;
+    join_all(new.keys().map(|host| listen(host, Value::list(Vec::new())))).await;
     failed.into_iter().flatten().collect()
 }
 
@@ -169,7 +224,7 @@ async fn firewall(context: &EtcdContext, host: &str) -> Option<Firewall> {
 
 /// Opens the port of a way, and returns whether that was possible.
 async fn open(session: &EtcdSession<'_>, way: &Way<'_>, probe: &Probe, is_dry: bool) -> bool {
-    let (context, host, port) = (&EtcdContext::of(session.call), &way.to.host, way.url.address().port);
+    let (context, host, port) = (&EtcdContext::of(session.call), way.to, way.url.address().port);
     let (Some(firewall), Some(source)) = (firewall(context, host).await, probe.source) else { return false };
     let Some(command) = firewall.open_for_good(port, source).filter(|_| !probe.drops_large) else {
         return false;
@@ -187,12 +242,13 @@ async fn open(session: &EtcdSession<'_>, way: &Way<'_>, probe: &Probe, is_dry: b
     is_open
 }
 
-/// The cause and the cure for a way that fails. It leads to a member that `is_new`, or to one that runs.
-async fn describe(context: &EtcdContext, way: &Way<'_>, probe: &Probe, is_new: bool) -> String {
-    let (from, to, address) = (way.from, &way.to.host, way.url.address());
+/// The cause and the cure for a way that fails.
+async fn describe(context: &EtcdContext, way: &Way<'_>, probe: &Probe) -> String {
+    let (from, to, address) = (way.from, way.to, way.url.address());
     if probe.address.is_none() {
+        let variable = if way.port == Port::Instance { "pg_address" } else { "etcd_address" };
         return format!(
-            "{from} cannot resolve {}: repair DNS or /etc/hosts there, or set etcd_address of {to} to its IP address",
+            "{from} cannot resolve {}: repair DNS or /etc/hosts there, or set {variable} of {to} to its IP address",
             address.host
         );
     }
@@ -209,7 +265,7 @@ async fn describe(context: &EtcdContext, way: &Way<'_>, probe: &Probe, is_new: b
                 firewall.open(address.port, source).join(" && ")
             )
         }
-        None if probe.refused > 0 && *way.url == way.to.peer && !is_new => format!(
+        None if probe.refused > 0 && way.port == Port::Peer && !way.is_new => format!(
             "If its member listens only at another address, add {} to its listen-peer-urls, and run `quorate restart {to}`",
             way.url
         ),

@@ -1,0 +1,480 @@
+//! Looks at the hosts of a PostgreSQL cluster before `pgsql.yml` changes one: `state: examined` and `state: reachable`.
+//!
+//! In: the variables of the roles `patroni` and `vip_manager`, and the hosts. Out: the values that a host determines, and
+//! the mistakes of the inventory.
+//!
+//! **Invariants.** No message has a password. An instance that does not answer keeps its right to replicate.
+//!
+//! Not here: the rules for networks ([`network`]), and the trial of a port ([`ports`]).
+
+use super::machine::{Machine, Settings, address};
+use super::network::{self, Network};
+use crate::plan::ports::{self, Port, Way};
+use quorate_etcd::{Endpoint, Scheme};
+use quorate_host::Question;
+use quorate_looking::clients::{self, script};
+use quorate_looking::context::cluster::{EtcdContext, text, value};
+use quorate_looking::patroni::host::prefix;
+use quorate_looking::session::EtcdSession;
+use quorate_looking::{EtcdCall, report};
+use quorate_module::args::Args;
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, Value, dict, str_of};
+use std::net::IpAddr;
+use std::path::Path;
+
+/// An instance as the inventory has it.
+#[derive(Default)]
+struct Wanted {
+    host: String,
+    /// The address or name at which others reach it.
+    dialled: String,
+    name: String,
+    prefix: String,
+    data: String,
+    /// 0 if the variable has no port.
+    port: u16,
+    api_port: u16,
+    client_networks: Vec<String>,
+    virtual_ip: Option<String>,
+    interface: String,
+}
+
+impl Wanted {
+    fn of(context: &EtcdContext, host: &str) -> Self {
+        let scope = context.scope(host);
+        let word = |name| value(&scope, name).as_ref().map(str_of).unwrap_or_default();
+        let networks = value(&scope, "pg_client_networks").unwrap_or_default();
+        Self {
+            host: host.to_owned(),
+            dialled: word("pg_dialled"),
+            name: word("pg_name"),
+            prefix: prefix(&word("pg_namespace"), &word("pg_cluster")),
+            data: word("pg_data"),
+            port: word("pg_port").parse().unwrap_or(0),
+            api_port: word("pg_api_port").parse().unwrap_or(0),
+            client_networks: networks.as_list().unwrap_or_default().iter().map(str_of).collect(),
+            virtual_ip: value(&scope, "pg_vip_address").as_ref().map(str_of),
+            interface: word("pg_vip_interface"),
+        }
+    }
+}
+
+/// `state: examined`, for the host of the task.
+pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, TaskFailure> {
+    let (context, hosts) = (&EtcdContext::of(call), args.strings("hosts"));
+    let all: Vec<Wanted> = hosts.iter().map(|host| Wanted::of(context, host)).collect();
+    let names: Vec<String> =
+        all.iter().map(|it| it.dialled.clone()).filter(|it| address(it).is_none()).collect();
+    let machines = Machine::all(context, &hosts, &args.strings("on"), &names).await?;
+    let (Some(wanted), Some(own)) =
+        (all.iter().find(|it| *it.host == **call.host), machines.iter().find(|it| *it.host == **call.host))
+    else {
+        return Err(TaskFailure::action(format!("{} is not among `hosts` and `on`", call.host)));
+    };
+
+    let mut refusals = mistakes(wanted, own, all.len());
+    refusals.extend(needs_restart(wanted, own));
+    if text(call.scope, "pg_role").as_deref() == Some("primary") && !machines.iter().any(Machine::has_data) {
+        for variable in ["pg_superuser_password", "pg_replication_password"] {
+            let Some(why) = text(call.scope, variable).and_then(|it| breaks_bootstrap(&it)) else { continue };
+            refusals.push(format!(
+                "{variable} has {why}, with which Patroni cannot create the user, and logs the password. Choose another one"
+            ));
+        }
+    }
+
+    let mut networks = Vec::new();
+    for entry in &wanted.client_networks {
+        match network::client_network(entry) {
+            Ok(network) => networks.push(network),
+            Err(why) => refusals
+                .push(format!("invalid entry `{}` in pg_client_networks: {why}", entry.escape_debug())),
+        }
+    }
+    let instances = instance_addresses(context, wanted, own, &all, &machines).await;
+    let replicators = network::unadmitted(own, &networks, &instances);
+
+    let (interface, mut vip_refusals) = match interface(wanted, own, &host_addresses(context, own, &all)) {
+        Ok(interface) => (interface, Vec::new()),
+        Err(refusal) => (String::new(), vec![refusal]),
+    };
+
+    // an instance that does not answer may have the address
+    let may_try = text(call.scope, "etcd_firewall").as_deref() != Some("ignore");
+    if may_try && vip_refusals.is_empty() && machines.len() == hosts.len() {
+        vip_refusals.extend(taken_address(context, wanted, own, &machines).await);
+    }
+
+    let list = |texts: Vec<String>| texts.into_iter().map(Value::from).collect::<Value>();
+    let mut result = dict! {
+        "changed" => false,
+        "api_listener" => network::api_listener(own, &wanted.dialled),
+        "client_networks" => list(networks),
+        "replicators" => list(replicators.into_iter().map(|it| Network::single(it).to_string()).collect()),
+        "interface" => interface,
+        "refusals" => list(refusals),
+        "vip_refusals" => list(vip_refusals),
+        "runs" => own.runs_postgres(),
+    };
+    if let Some(version) = [own].into_iter().chain(&machines).find_map(version) {
+        result.insert("version", version);
+    }
+    if let Some(warning) = abandoned_address(wanted, own) {
+        result.insert("warnings", list(vec![warning]));
+    }
+    Ok(result)
+}
+
+/// The major version with which the data of a host was last run.
+fn version(machine: &Machine) -> Option<i64> {
+    if !machine.has_data() {
+        return None;
+    }
+    let programs = Settings::of(machine.patroni_text()).text("postgresql.bin_dir");
+    programs.split(['/', '-']).find_map(|part| part.parse().ok())
+}
+
+/// What keeps an instance from working on its host, in a cluster of this size.
+fn mistakes(wanted: &Wanted, machine: &Machine, size: usize) -> Vec<String> {
+    let Wanted { dialled, port, api_port, .. } = wanted;
+    let (report, present) = (&machine.report, Settings::of(machine.patroni_text()));
+    let listens_at = present.socket("restapi.listen").filter(|_| machine.runs_patroni());
+    let mut all = Vec::new();
+
+    if format!("{}{}", wanted.name, wanted.prefix).contains(char::is_control) {
+        all.push("pg_cluster or pg_namespace has a line break or another control character".to_owned());
+    }
+    if !wanted.data.starts_with('/') {
+        all.push(format!("pg_data is `{}`: expected an absolute path", wanted.data));
+    }
+    if *port == 0 || *api_port == 0 || port == api_port {
+        all.push("pg_port and pg_api_port must be two different numbers from 1 to 65535".to_owned());
+    }
+
+    let ip = address(dialled);
+    let is_bound = listens_at.as_ref().is_some_and(|it| it.0 == *dialled) && machine.runs_postgres();
+    let is_loopback = ip.is_some_and(|it| it.is_loopback()) || dialled == "localhost";
+    let lacks_address = ip.is_some_and(|it| !report.addresses.contains(&it) || machine.manages(it))
+        && !is_loopback
+        && !is_bound;
+    if lacks_address || is_loopback && size > 1 {
+        let own = report.addresses.iter().filter(|it| it.is_ipv4() || !it.to_string().starts_with("fe80:"));
+        let own: Vec<String> =
+            own.filter(|it| !it.is_loopback() && !machine.manages(**it)).map(IpAddr::to_string).collect();
+        let why =
+            if is_loopback { "other instances cannot reach it at" } else { "it does not have the address" };
+        all.push(format!("{why} {dialled}. Set its pg_address to one of its own: {}", own.join(", ")));
+    }
+
+    let is_taken = |port: u16, at: Option<IpAddr>| {
+        let collides = |other: IpAddr| other.is_unspecified() || at.is_none_or(|it| it == other);
+        report.listeners.iter().any(|it| it.port() == port && collides(it.ip()))
+    };
+    let is_new_api = !machine.is_in_service() || listens_at.is_some_and(|it| it.1 != *api_port);
+    for (variable, port, is_taken) in [
+        ("pg_port", port, !machine.is_in_service() && is_taken(*port, None)),
+        ("pg_api_port", api_port, is_new_api && is_taken(*api_port, ip)),
+    ] {
+        if is_taken {
+            all.push(format!(
+                "port {port} is used by another program. Find it with ss -ltnp 'sport = :{port}', or choose another {variable}"
+            ));
+        }
+    }
+    all
+}
+
+/// The refusal of a change that Patroni does not follow at a reload, and that would break its next restart.
+fn needs_restart(wanted: &Wanted, machine: &Machine) -> Option<String> {
+    let present = Settings::of(machine.patroni_text());
+    let (_, port) = present.socket("postgresql.listen")?;
+    if !machine.runs_postgres() {
+        return None;
+    }
+
+    let (keys, name) = (prefix(&present.text("namespace"), &present.text("scope")), present.text("name"));
+    let data = present.text("postgresql.data_dir");
+    let (what, stopped) = if keys != wanted.prefix {
+        (
+            format!("the keys below {keys} (pg_namespace, pg_cluster)"),
+            "on all hosts of the cluster, replicas first",
+        )
+    } else if name != wanted.name {
+        (format!("the name {name} (pg_seq)"), "there")
+    } else if Path::new(&data) != Path::new(&wanted.data) {
+        (format!("the data in {data} (pg_data)"), "there, and move the data")
+    } else if port != wanted.port {
+        (format!("port {port} (pg_port)"), "there")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the instance runs with {what}, which cannot change while PostgreSQL runs. Take the edit back; or run `systemctl \
+         stop patroni` {stopped}, and then the same command again"
+    ))
+}
+
+/// What Patroni's statement for a new user cannot take in a password.
+fn breaks_bootstrap(password: &str) -> Option<&'static str> {
+    if password.contains("$$") {
+        Some("two dollar signs in a row")
+    } else if !password.is_ascii() || password.contains(['\n', '\r', '\0']) {
+        Some("a line break or a character that is not ASCII")
+    } else {
+        None
+    }
+}
+
+/// The addresses from which the other instances may connect to this one.
+async fn instance_addresses(
+    context: &EtcdContext,
+    wanted: &Wanted,
+    own: &Machine,
+    all: &[Wanted],
+    machines: &[Machine],
+) -> Vec<IpAddr> {
+    let (mut addresses, mut is_complete) = (Vec::new(), true);
+    for other in all.iter().filter(|it| it.host != wanted.host) {
+        let named = own.resolve(&other.dialled);
+        let sources = match machines.iter().find(|it| it.host == other.host) {
+            Some(machine) => sources(context, machine, &wanted.dialled).await,
+            None => Vec::new(),
+        };
+        is_complete &= !named.is_empty() && !sources.is_empty();
+        addresses.extend(named.into_iter().chain(sources));
+    }
+
+    if !is_complete {
+        let lines = Settings::of(own.patroni_text()).texts("postgresql.pg_hba");
+        let admitted =
+            lines.iter().filter_map(|line| line.strip_prefix("host all postgres ")?.split('/').next());
+        addresses.extend(admitted.filter_map(address));
+    }
+    addresses
+}
+
+/// The addresses from which a host connects to an address or a name. With several interfaces, that need not be `pg_address`.
+async fn sources(context: &EtcdContext, machine: &Machine, to: &str) -> Vec<IpAddr> {
+    let peers: Value = machine.resolve(to).iter().map(|it| Value::from(it.to_string())).collect();
+    let facts =
+        script::module(context, &machine.host, "etcd_host_facts", dict! {"peers" => peers}, false).await;
+    let facts = facts.unwrap_or_default();
+
+    let virtual_ip = Settings::of(machine.vip_text()).virtual_ip();
+    let sources = facts.get("sources").and_then(Value::as_list).unwrap_or_default();
+    sources.iter().filter_map(|it| address(&str_of(it))).filter(|it| Some(*it) != virtual_ip).collect()
+}
+
+/// The addresses of the inventory's hosts, each with its host.
+fn host_addresses(context: &EtcdContext, own: &Machine, instances: &[Wanted]) -> Vec<(IpAddr, String)> {
+    let mut all = Vec::new();
+    for instance in instances {
+        all.extend(own.resolve(&instance.dialled).into_iter().map(|it| (it, instance.host.clone())));
+    }
+    for host in ["etcd", "pgsql", "etcd_clients", "infra"].iter().flat_map(|it| clients::group(context, it)) {
+        let scope = context.scope(&host);
+        let given =
+            ["ansible_host", "etcd_address", "pg_address"].iter().filter_map(|name| text(&scope, name));
+        all.extend(given.chain([host.clone()]).filter_map(|it| Some((address(&it)?, host.clone()))));
+    }
+    all
+}
+
+/// The interface for the virtual IP, or the refusal. It is empty if the host gets no virtual IP.
+fn interface(wanted: &Wanted, machine: &Machine, hosts: &[(IpAddr, String)]) -> Result<String, String> {
+    let Some(given) = &wanted.virtual_ip else { return Ok(String::new()) };
+    let Some(Network(ip, _)) = Network::parse(given) else {
+        return Err(format!(
+            "invalid pg_vip_address `{given}`: expected an IP address with the length of its prefix, such as 10.10.10.2/24"
+        ));
+    };
+
+    // vip-manager takes the address away from each host that does not have the primary
+    if !machine.manages(ip) {
+        let named = hosts.iter().find(|(address, _)| *address == ip).map(|(_, host)| host);
+        if let Some(owner) = named.or(machine.report.addresses.contains(&ip).then_some(&machine.host)) {
+            return Err(format!("pg_vip_address {ip} is an address of {owner}. Choose one that no host has"));
+        }
+    }
+
+    let names: Vec<&str> =
+        machine.report.interfaces.keys().map(String::as_str).filter(|it| *it != "lo").collect();
+    let cure = format!("Set pg_vip_interface to one of its interfaces: {}", names.join(", "));
+    match wanted.interface.as_str() {
+        "auto" | "" => network::vip_interface(machine, ip, &wanted.dialled)
+            .ok_or_else(|| format!("no interface is in the network of the virtual IP {ip}. {cure}")),
+        name if names.contains(&name) => Ok(name.to_owned()),
+        name => Err(format!("it has no interface {name} for the virtual IP. {cure}; or to auto")),
+    }
+}
+
+/// The refusal of a new virtual IP at which another machine answers, be it with a refusal.
+async fn taken_address(
+    context: &EtcdContext,
+    wanted: &Wanted,
+    own: &Machine,
+    machines: &[Machine],
+) -> Option<String> {
+    let Network(ip, _) = Network::parse(wanted.virtual_ip.as_ref()?)?;
+    if machines.iter().any(|it| it.manages(ip)) || !network::is_neighbour(own, ip) {
+        return None;
+    }
+
+    let url = Endpoint::new(Scheme::Http, &ip.to_string(), wanted.port);
+    let question = Question { ports: vec![url.to_string()], ..Question::default() };
+    let probe = report::ask(context, &own.host, question, script::TIMEOUT).await.ok()?.ports.pop()?;
+    (!probe.ms.is_empty() || probe.refused > 0).then(|| {
+        format!(
+            "another machine answers at pg_vip_address {ip}. Choose an address that is free, or remove it from that \
+             machine; `-e etcd_firewall=ignore` turns this check off"
+        )
+    })
+}
+
+/// Clients may still use an address that the inventory no longer has, so it is only reported.
+fn abandoned_address(wanted: &Wanted, machine: &Machine) -> Option<String> {
+    if wanted.virtual_ip.is_some() {
+        return None;
+    }
+    let present = Settings::of(machine.vip_text());
+    let ip = present.virtual_ip()?;
+    Some(format!(
+        "{} has no pg_vip_address, but its vip-manager is still set up for {ip}, and is no longer updated. To give the \
+         address up, run there: systemctl disable --now vip-manager; rm /etc/default/vip-manager.yml; ip address flush to {ip}",
+        wanted.host
+    ))
+}
+
+/// `state: reachable`: each instance reaches PostgreSQL and the REST API of each other one.
+pub(super) async fn reachable(session: &EtcdSession<'_>) -> Result<Dict, TaskFailure> {
+    let (context, on) = (&EtcdContext::of(session.call), session.args.strings("on"));
+    let mut machines = Machine::all(context, &session.args.strings("hosts"), &on, &[]).await?;
+    machines.retain(|it| on.contains(&it.host) || it.is_in_service());
+
+    let mut targets = Vec::new();
+    for machine in &machines {
+        let wanted = Wanted::of(context, &machine.host);
+        let present = Settings::of(machine.patroni_text()).socket("restapi.listen");
+        let moves_api = on.contains(&machine.host) && present.is_some_and(|it| it.1 != wanted.api_port);
+        for (scheme, port, moves) in
+            [(Scheme::Http, wanted.port, false), (Scheme::Https, wanted.api_port, moves_api)]
+        {
+            // The helper must not take the port of a program that is about to start.
+            let is_new = moves || !machine.is_in_service();
+            if is_new || machine.report.listeners.iter().any(|it| it.port() == port && !it.ip().is_loopback())
+            {
+                let dialled = wanted.dialled.trim_matches(['[', ']']);
+                targets.push((machine.host.as_str(), Endpoint::new(scheme, dialled, port), is_new));
+            }
+        }
+    }
+
+    let mut ways = Vec::new();
+    for (to, url, is_new) in &targets {
+        ways.extend(machines.iter().map(|it| Way {
+            from: &it.host,
+            to,
+            url,
+            port: Port::Instance,
+            is_new: *is_new,
+        }));
+    }
+    let new: Vec<String> =
+        machines.iter().filter(|it| !it.is_in_service()).map(|it| it.host.clone()).collect();
+    ports::between_instances(session, ways, &new).await?;
+    Ok(dict! {"changed" => false})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::network::tests::{ip, machine};
+    use super::*;
+    use quorate_host::clients::Activity;
+
+    const FILE: &str = "{scope: pg, namespace: /service/, name: pg-1, restapi: {listen: '10.0.0.11:8008'}, \
+                        postgresql: {listen: '*:5432', data_dir: /data/pg, bin_dir: /usr/pgsql-15/bin}}";
+
+    fn wanted() -> Wanted {
+        Wanted {
+            dialled: "10.0.0.11".into(),
+            name: "pg-1".into(),
+            prefix: prefix("service", "pg"),
+            data: "/data/pg/".into(),
+            port: 5432,
+            api_port: 8008,
+            ..Wanted::default()
+        }
+    }
+
+    fn running() -> Machine {
+        let mut machine = machine(FILE, "{ip: 10.0.0.2, interface: ens18}");
+        let patroni = &mut machine.report.patronis[0];
+        (patroni.postgres.runs, patroni.postgres.identifier) = (true, Some(1));
+        patroni.service.as_mut().unwrap().activity = Activity::Running;
+        machine.report.listeners =
+            ["0.0.0.0:5432", "10.0.0.11:8008", "0.0.0.0:22"].map(|it| it.parse().unwrap()).into();
+        machine
+    }
+
+    #[test]
+    fn address_and_ports_must_be_usable_on_the_host() {
+        let found = |wanted: Wanted, machine: &Machine| mistakes(&wanted, machine, 2).join("|");
+        assert_eq!(found(wanted(), &running()), "");
+        assert!(
+            found(Wanted { dialled: "192.0.2.1".into(), ..wanted() }, &running())
+                .ends_with("10.0.0.11, 10.9.0.11")
+        );
+        assert!(
+            found(Wanted { dialled: "127.0.0.1".into(), ..wanted() }, &running()).contains("cannot reach")
+        );
+        assert!(found(Wanted { api_port: 22, ..wanted() }, &running()).starts_with("port 22 is used"));
+
+        let mut stopped = machine("", "");
+        stopped.report.listeners = ["127.0.0.1:5432", "127.0.0.1:8008"].map(|it| it.parse().unwrap()).into();
+        assert!(found(wanted(), &stopped).ends_with("another pg_port"));
+    }
+
+    #[test]
+    fn what_needs_a_restart_is_refused_only_while_postgres_runs() {
+        assert_eq!(needs_restart(&wanted(), &running()), None);
+        for (wanted, variable) in [
+            (Wanted { prefix: "/pg/pg/".into(), ..wanted() }, "pg_namespace"),
+            (Wanted { name: "pg-2".into(), ..wanted() }, "pg_seq"),
+            (Wanted { data: "/srv".into(), ..wanted() }, "pg_data"),
+            (Wanted { port: 5433, ..wanted() }, "pg_port"),
+        ] {
+            assert!(needs_restart(&wanted, &running()).unwrap().contains(variable));
+            assert_eq!(needs_restart(&wanted, &machine(FILE, "")), None);
+        }
+    }
+
+    #[test]
+    fn only_data_has_a_version() {
+        assert_eq!([version(&running()), version(&machine(FILE, ""))], [Some(15), None]);
+    }
+
+    #[test]
+    fn only_passwords_that_break_the_bootstrap_are_refused() {
+        let refused = ["a$$b", "für", "a\nb", "a$b$'\"\\%s #:"].map(|it| breaks_bootstrap(it).is_some());
+        assert_eq!(refused, [true, true, true, false]);
+    }
+
+    #[test]
+    fn virtual_ip_needs_a_free_address_and_an_interface() {
+        for (virtual_ip, given, expected) in [
+            ("10.0.0.2/24", "auto", Ok("ens18")),
+            ("10.0.0.2/24", "ens19", Ok("ens19")),
+            ("10.0.0.2/24", "eth0", Err("interfaces: ens18, ens19")),
+            ("10.0.0.2", "auto", Err("length of its prefix")),
+            ("10.9.0.11/16", "auto", Err("an address of h")),
+            ("10.0.0.12/24", "auto", Err("an address of other")),
+        ] {
+            let wanted = Wanted { virtual_ip: Some(virtual_ip.into()), interface: given.into(), ..wanted() };
+            match (interface(&wanted, &running(), &[(ip("10.0.0.12"), "other".into())]), expected) {
+                (Err(refusal), Err(words)) => assert!(refusal.contains(words), "{refusal}"),
+                (found, _) => assert_eq!(found.as_deref().map_err(String::as_str), expected),
+            }
+        }
+    }
+}

@@ -1,0 +1,429 @@
+//! Finds what does not work in a PostgreSQL cluster of `pgsql.yml`, by trying it from its hosts: `state: verified`.
+//!
+//! In: hosts. Out: [`Fault`]s of PostgreSQL's files, both logins, replication, the REST APIs and the virtual IP.
+//!
+//! **Invariants.** Nothing is written, and etcd is not asked. A trial without an answer has failed. Programs that were
+//! stopped are left out. Passwords travel in the input of a script.
+
+use super::machine::{Machine, Settings, runs};
+use futures::future::join_all;
+use quorate_connect::quote;
+use quorate_etcd::{Endpoint, Scheme};
+use quorate_host::clients::Activity;
+use quorate_host::excerpt::printable;
+use quorate_looking::EtcdCall;
+use quorate_looking::clients::script;
+use quorate_looking::context::cluster::EtcdContext;
+use quorate_module::args::Args;
+use quorate_run::task::TaskFailure;
+use quorate_value::{Dict, Value, dict, str_of};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+use zeroize::Zeroizing;
+
+/// The time between two rounds of trials.
+pub(super) const INTERVAL: Duration = Duration::from_secs(2);
+
+/// What is tried from a host. A name in it is the host at the other end.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Check {
+    Postgres,
+    Files,
+    Superuser,
+    Replication(String),
+    Stream,
+    Api(String),
+    VipManager,
+    /// The host has the virtual IP exactly if it has the primary.
+    Holder,
+    VirtualIp,
+}
+
+/// A check that has failed.
+#[derive(Debug, Clone)]
+pub(super) struct Fault {
+    pub(super) host: String,
+    pub(super) check: Check,
+    why: String,
+}
+
+impl Fault {
+    pub(super) fn is_among(&self, others: &[Fault]) -> bool {
+        others.iter().any(|it| it.host == self.host && it.check == self.check)
+    }
+
+    pub(super) fn is_password(&self) -> bool {
+        self.why.contains("password authentication failed")
+    }
+
+    /// Whether waiting does not help.
+    pub(super) fn is_final(&self) -> bool {
+        self.check == Check::Files || self.is_password()
+    }
+
+    /// The unit whose log may have the cause.
+    fn unit(&self) -> Option<&'static str> {
+        match self.check {
+            Check::Postgres | Check::Stream => Some("patroni"),
+            Check::Api(ref to) if *to == self.host => Some("patroni"),
+            Check::VipManager | Check::Holder => Some("vip-manager"),
+            _ => None,
+        }
+    }
+
+    fn cure(&self) -> Option<&'static str> {
+        match self.check {
+            Check::Superuser | Check::Replication(_) if self.is_password() => Some(
+                "Patroni does not change passwords. Put the present one into the inventory or pg_secrets, or set the \
+                 new one in psql on the primary with \\password USER. If the user replicator is missing, run there first: \
+                 create user replicator replication",
+            ),
+            Check::Replication(ref to) | Check::Api(ref to) if *to != self.host => Some(
+                "Run ./pgsql.yml for all hosts of the cluster, and check the firewalls between them: `etcd_firewall: open` \
+                 lets Quorate open the ports",
+            ),
+            Check::Files => Some("Correct pg_client_networks, or the setting in `patronictl edit-config`"),
+            Check::VirtualIp => {
+                Some("Check that pg_vip_address is a free address in a network of all instances")
+            }
+            _ => None,
+        }
+    }
+}
+
+impl std::fmt::Display for Fault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { host, why, .. } = self;
+        match &self.check {
+            Check::Postgres => write!(f, "PostgreSQL on {host} does not work: {why}"),
+            Check::Files => {
+                write!(f, "PostgreSQL on {host} rejects its files, and would not start again: {why}")
+            }
+            Check::Superuser => write!(f, "the user postgres cannot log in on {host}: {why}"),
+            Check::Replication(to) if to == host => {
+                write!(f, "the user replicator cannot log in on {host}: {why}")
+            }
+            Check::Replication(to) => write!(f, "{host} cannot replicate from {to}: {why}"),
+            Check::Stream => write!(f, "the replica on {host} does not stream: {why}"),
+            Check::Api(to) => write!(f, "{host} does not reach Patroni's REST API on {to}: {why}"),
+            Check::VipManager => write!(f, "vip-manager on {host} does not work: {why}"),
+            Check::Holder => write!(f, "{host} {why}"),
+            Check::VirtualIp => write!(f, "{host} does not reach PostgreSQL at the virtual IP: {why}"),
+        }
+    }
+}
+
+/// The result of one round of trials.
+#[derive(Default)]
+pub(super) struct Round {
+    pub(super) faults: Vec<Fault>,
+    /// When PostgreSQL has last loaded its files, by host.
+    pub(super) loaded: BTreeMap<String, String>,
+}
+
+/// `state: verified`.
+pub(super) async fn verified(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, TaskFailure> {
+    let (context, on, mut hosts) = (&EtcdContext::of(call), args.strings("on"), args.strings("hosts"));
+    let (began, limit) =
+        (Instant::now(), Duration::from_secs(args.int("timeout").unwrap_or(0).unsigned_abs()));
+    if call.check {
+        return Ok(dict! {"changed" => false});
+    }
+
+    // A reload may be under way, so a fault counts only after Patroni's next cycle.
+    let mut cycle = Duration::ZERO;
+    loop {
+        let machines = Machine::all(context, &hosts, &on, &[]).await?;
+        hosts.retain(|host| machines.iter().any(|it| it.host == *host));
+        cycle = cycle.max(loop_wait(&machines));
+
+        let mut faults = try_all(context, &machines).await.faults;
+        faults.retain(|it| on.contains(&it.host));
+        if faults.is_empty() {
+            return Ok(dict! {"changed" => false});
+        }
+
+        let is_final = faults.iter().any(Fault::is_final) && began.elapsed() > cycle + INTERVAL;
+        if is_final || began.elapsed() >= limit || call.run.is_interrupted() {
+            let cures: BTreeSet<&str> = faults.iter().filter_map(Fault::cure).collect();
+            let cures: String = cures.into_iter().map(|cure| format!("{cure}. ")).collect();
+            let faults = explain(context, &faults).await;
+            let problem = format!("the PostgreSQL cluster does not work as it should:\n  {faults}\n{cures}");
+            if !args.bool("required") {
+                return Ok(dict! {"changed" => false, "warnings" => Value::list([Value::from(problem)])});
+            }
+            return Err(TaskFailure::action(format!(
+                "{problem}After the repair, run the same command again. To get only a warning: -e etcd_client_ready=false"
+            )));
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// The length of Patroni's cycle, as the instances have last seen it.
+pub(super) fn loop_wait(machines: &[Machine]) -> Duration {
+    let of = |it: &Machine| Settings::of(&it.patroni()?.postgres.settings).text("loop_wait").parse().ok();
+    Duration::from_secs(machines.iter().filter_map(of).max().unwrap_or(10).min(3600))
+}
+
+/// Tries everything once, with the addresses and passwords in the files of these hosts.
+pub(super) async fn try_all(context: &EtcdContext, machines: &[Machine]) -> Round {
+    let running: Vec<&Machine> = machines.iter().filter(|it| it.runs_patroni()).collect();
+    let serving: Vec<&Machine> = running.iter().copied().filter(|it| it.runs_postgres()).collect();
+    let mut round = Round { faults: machines.iter().filter_map(vip_fault).collect(), ..Round::default() };
+
+    let from_one = async |machine: &Machine| {
+        let apis = join_all(running.iter().map(|to| try_api(context, machine, to)));
+        futures::join!(probe(context, machine, &serving), apis)
+    };
+    for (machine, (printed, apis)) in
+        running.iter().zip(join_all(running.iter().map(|it| from_one(it))).await)
+    {
+        round.faults.extend(apis.into_iter().flatten());
+        match printed {
+            Ok(printed) => round.read(machine, &serving, &printed),
+            Err(why) => round.faults.push(Fault { host: machine.host.clone(), check: Check::Postgres, why }),
+        }
+    }
+    round
+}
+
+impl Round {
+    /// Adds what [`probe`] has printed.
+    fn read(&mut self, machine: &Machine, serving: &[&Machine], printed: &str) {
+        let answer = |name: &str| {
+            let line = printed.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+            let line = printable(line.unwrap_or("failed no answer"));
+            match line.strip_prefix("ok") {
+                Some(answer) => Ok(answer.trim().to_owned()),
+                None => {
+                    Err(line.trim_start_matches("failed ").trim_start_matches("psql: error: ").to_owned())
+                }
+            }
+        };
+        let mut add = |check, why: Option<String>| {
+            self.faults.extend(why.map(|why| Fault { host: machine.host.clone(), check, why }));
+        };
+
+        match answer("loaded") {
+            Ok(time) => drop(self.loaded.insert(machine.host.clone(), time)),
+            Err(why) => return add(Check::Postgres, Some(why)),
+        }
+        for (name, check) in [("files", Check::Files), ("stream", Check::Stream)] {
+            match answer(name) {
+                Ok(complaint) if complaint.is_empty() => {}
+                Ok(complaint) => add(check, Some(complaint)),
+                Err(why) => add(Check::Postgres, Some(why)),
+            }
+        }
+
+        add(Check::Superuser, answer("superuser").err());
+        for (number, to) in serving.iter().enumerate() {
+            add(Check::Replication(to.host.clone()), answer(&format!("replication-{number}")).err());
+        }
+        if shared_virtual_ip(machine, serving).is_some() {
+            add(Check::VirtualIp, answer("virtual").err());
+        }
+    }
+}
+
+/// The virtual IP and the port of the primary, if this host is set up for the same address.
+fn shared_virtual_ip(machine: &Machine, serving: &[&Machine]) -> Option<(String, u16)> {
+    let primary =
+        serving.iter().find(|it| it.is_primary() && it.vip_manager().is_some_and(|it| runs(&it.service)))?;
+    let ip = Settings::of(primary.vip_text()).virtual_ip()?;
+    let (_, port) = Settings::of(primary.patroni_text()).socket("postgresql.listen")?;
+    (Settings::of(machine.vip_text()).virtual_ip() == Some(ip)).then(|| (ip.to_string(), port))
+}
+
+/// The output of `probe.sh` on a host.
+async fn probe(context: &EtcdContext, machine: &Machine, serving: &[&Machine]) -> Result<String, String> {
+    if !machine.runs_postgres() {
+        return Err("it is not running".to_owned());
+    }
+
+    let settings = Settings::of(machine.patroni_text());
+    let mut args = vec![settings.text("postgresql.data_dir")];
+    args.extend(
+        shared_virtual_ip(machine, serving).map(|(ip, port)| [ip, port.to_string()]).unwrap_or_default(),
+    );
+    for to in serving {
+        let socket = Settings::of(to.patroni_text()).socket("postgresql.connect_address");
+        let (address, port) = socket.unwrap_or_default();
+        args.extend([
+            if to.host == machine.host { "127.0.0.1".to_owned() } else { address },
+            port.to_string(),
+        ]);
+    }
+
+    let mut input = Zeroizing::new(String::new());
+    for user in ["superuser", "replication"] {
+        for part in ["username", "password"] {
+            let value = Zeroizing::new(settings.text(&format!("postgresql.authentication.{user}.{part}")));
+            input.push_str(&format!("{user}_{part}={}\n", quote(&value)));
+        }
+    }
+
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    script::run(context, &machine.host, include_str!("probe.sh"), &args, &input)
+        .await
+        .map_err(|it| it.to_string())
+}
+
+/// Asks a REST API as the Patroni of another host would.
+async fn try_api(context: &EtcdContext, from: &Machine, to: &Machine) -> Option<Fault> {
+    let (own, others) = (Settings::of(from.patroni_text()), Settings::of(to.patroni_text()));
+    let (address, port) = others.socket("restapi.connect_address").unwrap_or_default();
+    let scheme = if others.text("restapi.certfile").is_empty() { Scheme::Http } else { Scheme::Https };
+    let mut args = dict! {
+        "url" => format!("{}/liveness", Endpoint::new(scheme, &address, port)),
+        "use_proxy" => false,
+        "use_netrc" => false,
+        "timeout" => 8_i64,
+    };
+    for (parameter, setting) in
+        [("ca_path", "cafile"), ("client_cert", "certfile"), ("client_key", "keyfile")]
+    {
+        let path = own.text(&format!("restapi.{setting}"));
+        if !path.is_empty() {
+            args.insert(parameter, path);
+        }
+    }
+
+    let why = match script::module(context, &from.host, "ansible.builtin.uri", args, false).await {
+        Ok(result) if result.get("status").and_then(Value::as_int) == Some(200) => return None,
+        Ok(result) => result.get("msg").map(str_of).unwrap_or_default(),
+        Err(error) => error.to_string(),
+    };
+    let why = printable(why.rsplit_once("Request failed: ").map_or(&why, |it| it.1));
+    Some(Fault {
+        host: from.host.clone(),
+        check: Check::Api(to.host.clone()),
+        why: format!("port {port}: {why}"),
+    })
+}
+
+fn vip_fault(machine: &Machine) -> Option<Fault> {
+    let service = &machine.vip_manager()?.service;
+    let settings = Settings::of(machine.vip_text());
+    let ip = settings.virtual_ip()?;
+    let (has_address, is_primary) = (machine.report.addresses.contains(&ip), machine.is_primary());
+
+    let (check, why) = if has_address && !is_primary {
+        (Check::Holder, format!("has the virtual IP {ip}, but not the primary"))
+    } else if service.activity == Activity::Stopped {
+        return None;
+    } else if service.pid.is_none() {
+        (Check::VipManager, "it has exited".to_owned())
+    } else if service.connections.is_empty() && settings.text("dcs-type") == "etcd" {
+        (Check::VipManager, "it has no connection to etcd".to_owned())
+    } else if is_primary && !has_address {
+        (Check::Holder, format!("has the primary, but not the virtual IP {ip}"))
+    } else {
+        return None;
+    };
+    Some(Fault { host: machine.host.clone(), check, why })
+}
+
+/// A line for each fault, and for the log of each unit that may have its cause.
+pub(super) async fn explain(context: &EtcdContext, faults: &[Fault]) -> String {
+    let mut lines: Vec<String> = faults.iter().map(Fault::to_string).collect();
+    let units: BTreeSet<_> = faults.iter().filter_map(|it| Some((&it.host, it.unit()?))).collect();
+    for (host, unit) in units {
+        lines.push(last_errors(context, host, unit).await);
+    }
+    lines.join("\n  ")
+}
+
+/// A sentence with the last errors in the log of a unit.
+pub(super) async fn last_errors(context: &EtcdContext, host: &str, unit: &str) -> String {
+    match script::run(context, host, r#"journalctl -q -o cat -n 300 -u "$1""#, &[unit], "").await {
+        Ok(log) => match errors_in(&log)[..] {
+            [] => format!("`journalctl -u {unit}` on {host} has no error lately"),
+            ref errors => format!("the last errors of {unit} on {host}: {}", errors.join(" | ")),
+        },
+        Err(error) => format!("cannot read `journalctl -u {unit}` on {host}: {error}"),
+    }
+}
+
+/// The last three different errors, the oldest first. A statement that PostgreSQL has rejected may have a password.
+fn errors_in(log: &str) -> Vec<String> {
+    const MARKS: [&str; 7] = ["error", "fatal", "critical", "panic", "exception:", "failed to", "invalid"];
+    // what follows each exit, and what a start causes
+    const NOISE: [&str; 4] = ["password '", "password e'", "failed to start", "is starting up"];
+
+    let mut errors: Vec<String> = Vec::new();
+    for line in log.lines().rev().filter(|line| !line.starts_with(' ')) {
+        let has = |words: &[&str]| words.iter().any(|it| line.to_lowercase().contains(it));
+        let is_time = |word: &&str| word.contains(|c: char| c.is_ascii_digit()) || *word == "UTC";
+        let words: Vec<&str> = line.split_whitespace().skip_while(is_time).collect();
+        let error: String = printable(&words.join(" ")).chars().take(300).collect();
+        if has(&MARKS) && !has(&NOISE) && !errors.contains(&error) && errors.len() < 3 {
+            errors.insert(0, error);
+        }
+    }
+    errors
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::network::tests::{ip, machine};
+    use super::*;
+
+    fn checks(printed: &str) -> Vec<Check> {
+        let (machine, mut round) = (machine("", ""), Round::default());
+        round.read(&machine, &[&machine], printed);
+        round.faults.into_iter().map(|it| it.check).collect()
+    }
+
+    #[test]
+    fn each_trial_has_to_succeed() {
+        let well = "loaded ok 12:00\nfiles ok \nstream ok \nsuperuser ok \nreplication-0 ok 7|1|0/3|";
+        assert_eq!(checks(well), []);
+        for (line, instead, check) in [
+            ("files ok ", "files ok line 5 of pg_hba.conf: invalid", Check::Files),
+            ("files ok ", "files failed timeout", Check::Postgres),
+            ("stream ok ", "stream ok it receives no WAL", Check::Stream),
+            ("superuser ok ", "superuser failed FATAL", Check::Superuser),
+            ("replication-0 ok", "", Check::Replication("h".into())),
+            (well, "", Check::Postgres),
+        ] {
+            assert_eq!(checks(&well.replace(line, instead)), [check], "{instead}");
+        }
+    }
+
+    #[test]
+    fn only_the_primary_may_have_the_virtual_ip() {
+        for (activity, is_primary, has_address, expected) in [
+            (Activity::Running, true, true, None),
+            (Activity::Running, false, false, None),
+            (Activity::Running, true, false, Some(Check::Holder)),
+            (Activity::Stopped, false, true, Some(Check::Holder)),
+            (Activity::Stopped, true, false, None),
+            (Activity::Failed, false, false, Some(Check::VipManager)),
+        ] {
+            let mut machine = machine("", "{ip: 10.0.0.2, dcs-type: etcd}");
+            let service = &mut machine.report.vip_managers[0].service;
+            (service.activity, service.pid) = (activity, (activity == Activity::Running).then_some(9));
+            service.connections.push("10.0.0.1:2379".parse().unwrap());
+            machine.report.patronis[0].postgres.is_primary = is_primary;
+            machine.report.addresses.extend(has_address.then(|| ip("10.0.0.2")));
+            assert_eq!(vip_fault(&machine).map(|it| it.check), expected);
+        }
+    }
+
+    #[test]
+    fn last_errors_have_no_repetition_and_no_password() {
+        let log = "2027-01-01 10:00:00,1 INFO: no action\n\
+                   2027-01-01 10:00:01 UTC [7] FATAL:  could not open file \"a\"\n\
+                   2027-01-01 10:00:02 UTC [8] FATAL:  could not open file \"a\"\n\
+                   ERROR: syntax error in ALTER ROLE x PASSWORD 'secret'\n\
+                   \x20 raise error\n\
+                   OSError: [Errno 99] Cannot assign requested address\n\
+                   Failed to start patroni.service";
+        assert_eq!(
+            errors_in(log),
+            ["FATAL: could not open file \"a\"", "OSError: [Errno 99] Cannot assign requested address"]
+        );
+    }
+}

@@ -1,0 +1,7 @@
+# Sets pg_found: what only the host can tell, and the mistakes of the inventory. Nothing is changed.
+- name: Examine the hosts of the cluster
+  etcd_patroni:
+    state: examined
+    hosts: "{{ pg_hosts }}"
+    "on": ["{{ inventory_hostname }}"]
+  register: pg_found
