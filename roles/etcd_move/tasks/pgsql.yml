@@ -11,6 +11,10 @@
     - ansible.builtin.import_role:
         name: patroni
         tasks_from: cert_copy
+    # a host that moves may have the address of its instance, too
+    - ansible.builtin.import_role:
+        name: patroni
+        tasks_from: conf
 
 - ansible.builtin.import_role:
     name: etcd_clients
