@@ -6,8 +6,11 @@
       - -c
       - |
         systemctl -q is-active vip-manager || { echo stopped; exit; }
-        # before release 247, systemd prints only seconds
-        moment() { systemctl show --timestamp=us+utc -p "$1" --value vip-manager 2>/dev/null || TZ=UTC systemctl show -p "$1" --value vip-manager; }
+        # before release 247, systemd prints only seconds; a program is started or reloaded right after its file is written
+        moment() {
+          systemctl show --timestamp=us+utc -p "$1" --value vip-manager 2>/dev/null ||
+            TZ=UTC systemctl show -p "$1" --value vip-manager | sed 's/ UTC$/.999999 UTC/'
+        }
         since=$(moment ActiveEnterTimestamp) && [ -n "$since" ] || exit 0
         find /etc/default/vip-manager.yml /etc/systemd/system/vip-manager.service /etc/patroni/tls -type f -newermt "$since"
   register: pg_vip_unread

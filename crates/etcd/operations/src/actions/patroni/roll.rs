@@ -260,7 +260,7 @@ impl Work<'_> {
 
     /// Gives a host a file, and waits until all works that did `before`. The error says what does not.
     async fn apply(
-        &self,
+        &mut self,
         program: Program,
         change: &Change,
         text: &str,
@@ -268,30 +268,25 @@ impl Work<'_> {
         before: &[Fault],
     ) -> Result<(), String> {
         let (host, hosts) = (&change.host, machines.iter().map(|it| it.host.clone()).collect::<Vec<_>>());
-        let look = async || {
-            let machines =
-                Machine::all(&self.context, &hosts, &hosts, &[]).await.map_err(|it| message(&it))?;
-            Ok::<_, String>(verify::try_all(&self.context, &machines).await)
+        let cycle = verify::loop_wait(machines);
+        let (loaded, limit) = match program {
+            Program::Patroni => (self.prepare_reload(host, text, &hosts).await?, self.timeout + 2 * cycle),
+            Program::VipManager => (None, VIP_LIMIT),
         };
-
-        // Patroni reloads in its next cycle, and then lets PostgreSQL load its files.
-        let mut loaded = None;
-        let mut limit = VIP_LIMIT;
-        if program == Program::Patroni {
-            let own = Machine::all(&self.context, std::slice::from_ref(host), &hosts, &[]).await;
-            loaded =
-                verify::try_all(&self.context, &own.map_err(|it| message(&it))?).await.loaded.remove(host);
-            limit = self.timeout + 2 * verify::loop_wait(machines);
-        }
         self.install(program, change, text).await?;
 
         let began = Instant::now();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let mut round = look().await?;
+            let now = Machine::all(&self.context, &hosts, &hosts, &[]).await.map_err(|it| message(&it))?;
+            let mut round = verify::try_all(&self.context, &now).await;
             round.faults.retain(|it| !it.is_among(before));
-            let has_loaded =
-                loaded.is_none() || round.loaded.get(host).is_some_and(|now| Some(now) != loaded.as_ref());
+
+            // Patroni reloads in its next cycle, and then lets PostgreSQL load its files.
+            let has_loaded = match &loaded {
+                Some(earlier) => round.loaded.get(host).is_some_and(|time| time != earlier),
+                None => program == Program::VipManager || began.elapsed() > cycle + INTERVAL,
+            };
             if has_loaded && round.faults.is_empty() {
                 return Ok(());
             }
@@ -361,8 +356,9 @@ impl Work<'_> {
     ) -> TaskFailure {
         let mut problems = Vec::new();
         for change in changes.iter().rev() {
-            if let Err(problem) = Box::pin(self.restore(program, change, machines, before)).await {
-                problems.push(problem);
+            match Box::pin(self.apply(program, change, &change.former, machines, before)).await {
+                Ok(()) => problems.extend(self.forget(program, change).await.err()),
+                Err(problem) => problems.push(problem),
             }
         }
 
@@ -387,35 +383,34 @@ impl Work<'_> {
             program.file(),
             last.host
         ))
+        .because(FailureCause::Refused)
     }
 
-    async fn restore(
+    /// Returns when PostgreSQL has last loaded its files. A Patroni that could not open its REST API would hang in a
+    /// reload with another address, so it restarts with the new `text` first.
+    async fn prepare_reload(
         &mut self,
-        program: Program,
-        change: &Change,
-        machines: &[Machine],
-        before: &[Fault],
-    ) -> Result<(), String> {
-        let (host, file) = (&change.host, program.file());
-        let own = Machine::all(&self.context, std::slice::from_ref(host), &[], &[]).await.unwrap_or_default();
-        let faults = verify::try_all(&self.context, &own).await.faults;
+        host: &str,
+        text: &str,
+        hosts: &[String],
+    ) -> Result<Option<String>, String> {
+        let own =
+            Machine::all(&self.context, &[host.to_owned()], hosts, &[]).await.map_err(|it| message(&it))?;
+        let mut round = verify::try_all(&self.context, &own).await;
 
-        // A Patroni that could not open its REST API would hang in the next reload.
         let listener = |text: &str| Settings::of(text).socket("restapi.listen");
-        let is_closed = faults.iter().any(|it| matches!(it.check, Check::Api(_)));
-        if program == Program::Patroni && is_closed && listener(&change.former) != listener(&change.wanted) {
-            self.run(host, WRITE, &[file], &change.former).await?;
-            self.restart_one(host, machines).await.map_err(|it| message(&it))?;
+        let is_closed = round.faults.iter().any(|it| matches!(it.check, Check::Api(_)));
+        if is_closed && own.iter().any(|it| listener(it.patroni_text()) != listener(text)) {
+            self.run(host, WRITE, &[Program::Patroni.file()], text).await?;
+            self.restart_one(host, hosts).await.map_err(|it| message(&it))?;
+            round = verify::try_all(&self.context, &own).await;
         }
-
-        self.apply(program, change, &change.former, machines, before).await?;
-        self.forget(program, change).await
+        Ok(round.loaded.remove(host))
     }
 
     /// Restarts the Patroni of a host during a pause.
-    async fn restart_one(&mut self, host: &str, machines: &[Machine]) -> Result<(), TaskFailure> {
-        let hosts: Vec<String> = machines.iter().map(|it| it.host.clone()).collect();
-        let mut instances = self.find(&hosts, true).await?;
+    async fn restart_one(&mut self, host: &str, hosts: &[String]) -> Result<(), TaskFailure> {
+        let mut instances = self.find(hosts, true).await?;
         instances.retain(|it| it.managed);
         if instances.is_empty() {
             return Ok(());

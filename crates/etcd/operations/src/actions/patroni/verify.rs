@@ -15,6 +15,7 @@ use quorate_looking::EtcdCall;
 use quorate_looking::clients::script;
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_module::args::Args;
+use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::{BTreeMap, BTreeSet};
@@ -154,7 +155,7 @@ pub(super) async fn verified(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
             }
             return Err(TaskFailure::action(format!(
                 "{problem}After the repair, run the same command again. To get only a warning: -e etcd_client_ready=false"
-            )));
+            )).because(FailureCause::Refused));
         }
         tokio::time::sleep(INTERVAL).await;
     }
