@@ -93,6 +93,8 @@ struct Change {
     wanted: Zeroizing<String>,
     /// Whether the program runs, or is meant to.
     is_started: bool,
+    /// An earlier run has written the present file, and was killed before it had verified it.
+    is_left_over: bool,
 }
 
 impl Work<'_> {
@@ -136,8 +138,11 @@ impl Work<'_> {
             return Ok(result);
         }
 
+        // what a file that is left over may have broken does not count as broken before
+        let mut excused = before.clone();
+        excused.retain(|fault| !changes.iter().any(|it| it.is_left_over && it.host == fault.host));
         for (at, change) in changes.iter().enumerate() {
-            if let Err(why) = Box::pin(self.apply(program, change, &change.wanted, &machines, &before)).await
+            if let Err(why) = Box::pin(self.apply(program, change, &change.wanted, &machines, &excused)).await
             {
                 return Err(
                     Box::pin(self.take_back(program, &changes[..=at], &machines, &before, &why)).await
@@ -186,6 +191,7 @@ impl Work<'_> {
             // A reload must not give Patroni another login. vip-manager restarts, and needs the present members.
             wanted: if program == Program::Patroni { own_part } else { wanted },
             is_started,
+            is_left_over: !kept.is_empty(),
         }))
     }
 
@@ -486,6 +492,7 @@ mod tests {
             present: text("old"),
             wanted: text("new"),
             is_started: true,
+            is_left_over: false,
         };
         let shown = str_of(&difference(Program::Patroni, &change));
         assert!(
