@@ -423,28 +423,65 @@ impl<'a> KnownNames<'a> {
         })
     }
 
-    /// The error for a variable with the prefix of a shipped role, if the project has that role and nothing uses the
-    /// variable.
-    fn unused_role_variable(&self, name: &str, span: Span) -> Option<Diag> {
+    /// Whether a variable has the prefix of a shipped role that the project has, and nothing uses it.
+    fn is_unused_by_roles(&self, name: &str) -> bool {
         let lower = name.to_lowercase();
-        let (_, mark) = SHIPPED.iter().find(|(prefix, _)| lower.starts_with(prefix))?;
-        if self.in_loaded_files(name)
+        let Some((_, mark)) = SHIPPED.iter().find(|(prefix, _)| lower.starts_with(prefix)) else {
+            return false;
+        };
+        !(self.in_loaded_files(name)
             || self.loaded().words.contains(name)
             || !self.uses(mark)
             || self.uses(name)
-            || is_shipped_variable(name)
-        {
-            return None;
+            || is_shipped_variable(name))
+    }
+
+    /// Reports such variables. One that is no near miss of ours belongs to another project, and only protects the clusters.
+    fn unused_by_roles(&self, unused: Vec<(String, Span)>, found: &mut Vec<Diag>) {
+        if unused.is_empty() {
+            return;
         }
+        // The roles of the first release do not ask whether they may purge.
+        let can_protect = !self.uses("etcd_safeguard") || self.uses("etcd_setup_input");
         let known = crate::cli::schema::role_variables();
-        let names = known.iter().map(String::as_str).chain(GUARD_VARIABLES.iter().copied());
-        let prefix = &lower[..=lower.find('_')?];
-        Some(
-            Diag::error("E0313", format!("no role has a variable `{name}`, and nothing else uses it"))
-                .at(span)
-                .label("set here")
-                .did_you_mean(name, names.filter(|known| known.starts_with(prefix)).collect::<BTreeSet<_>>()),
-        )
+        let known: BTreeSet<&str> =
+            known.iter().map(String::as_str).chain(GUARD_VARIABLES.iter().copied()).collect();
+
+        let mut of_others = Vec::new();
+        for (name, span) in unused {
+            let near =
+                known.iter().copied().filter(|known| is_near_miss(&name, known)).collect::<BTreeSet<_>>();
+            if near.is_empty() && can_protect {
+                of_others.push((name, span));
+                continue;
+            }
+            let error =
+                Diag::error("E0313", format!("no role has a variable `{name}`, and nothing else uses it"));
+            found.push(error.at(span).label("set here").did_you_mean(&name, near));
+        }
+
+        let shared = &self.project.shared;
+        if let Some((name, _)) = of_others.first()
+            && !shared.options.ansible_mode
+            && !shared.options.lenient
+        {
+            shared.variable_of_others.set(name.clone()).ok();
+        }
+
+        // An operation on etcd is not expected to apply the settings of PostgreSQL.
+        let sets_up_postgres = self.files().iter().any(|file| file.path.ends_with("patroni/tasks/main.yml"));
+        of_others
+            .retain(|(name, _)| sets_up_postgres || name.starts_with("etcd_") || name.starts_with("pki_"));
+        if let Some((_, span)) = of_others.first() {
+            let names: Vec<String> = of_others.iter().map(|(name, _)| format!("`{name}`")).collect();
+            let warning = Diag::warning("W0310", format!("no role of Quorate reads {}", names.join(", ")));
+            found.push(
+                warning
+                    .at(*span)
+                    .label("has no effect")
+                    .help("`quorate schema inventory` lists all variables"),
+            );
+        }
     }
 
     /// Whether the playbooks may read a variable: its name occurs as a word in any text that they can read.
@@ -661,13 +698,15 @@ impl<'a> KnownNames<'a> {
 
     /// Warns of variables in the inventory that nothing reads and that are one typo away from a variable that is read.
     fn inventory(&self, found: &mut Vec<Diag>) {
-        let mut seen = HashSet::new();
+        let (mut seen, mut unused) = (HashSet::new(), Vec::new());
         let inventory = self.project.shared.inventory();
         // files of variables that cannot be read are reported by the command that needs them
         for (key, span) in inventory.all_definitions().unwrap_or_default() {
             let Some(name) = key.as_str() else { continue };
-            if let Some(diag) = self.unused_role_variable(name, span) {
-                found.extend(Some(diag).filter(|_| seen.insert(name.to_owned())));
+            if self.is_unused_by_roles(name) {
+                if seen.insert(name.to_owned()) {
+                    unused.push((name.to_owned(), span));
+                }
                 continue;
             }
             if name.len() < 5 || is_of_a_tool(name) || GUARD_VARIABLES.contains(&name) {
@@ -704,7 +743,19 @@ impl<'a> KnownNames<'a> {
                 );
             }
         }
+
+        drop(inventory);
+        self.unused_by_roles(unused, found);
     }
+}
+
+/// Whether a name is a mistake for this variable of the shipped roles. Other projects have many names that are two
+/// letters away from one, such as `pg_mode` from `pg_role`.
+fn is_near_miss(name: &str, known: &str) -> bool {
+    let name = name.to_lowercase();
+    name == known
+        || one_typo(&name, known)
+        || known == "etcd_safeguard" && !quorate_yaml::nearest(&name, [known]).is_empty()
 }
 
 /// Whether `variable` is `name` with the prefix of a role: `etcd_election_timeout` for `election_timeout`.

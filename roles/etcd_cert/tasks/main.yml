@@ -13,6 +13,10 @@
     name: etcd
     tasks_from: look
 
+- ansible.builtin.import_role:
+    name: etcd
+    tasks_from: owner
+
 - name: Read the expiry date of the CA
   community.crypto.x509_certificate_info:
     path: "{{ pki_dir }}/ca.crt"

@@ -9,6 +9,10 @@
   vars:
     etcd_init: existing
 
+- ansible.builtin.import_role:
+    name: etcd
+    tasks_from: owner
+
 - name: Get the addresses of the host
   etcd_host_facts:
     peers: "{{ etcd_move_others | map('extract', etcd_members, 'address') | list }}"

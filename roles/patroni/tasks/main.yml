@@ -10,8 +10,10 @@
       block:
         - ansible.builtin.import_tasks: cert_issue.yml
           tags: pg_cert_issue
-        - ansible.builtin.import_tasks: cert_copy.yml
-          tags: pg_cert_copy
+        - tags: pg_cert_copy
+          block:
+            - ansible.builtin.import_tasks: found.yml
+            - ansible.builtin.import_tasks: cert_copy.yml
     - tags: [pg_login, pg_conf]
       block:
         - ansible.builtin.import_tasks: members.yml

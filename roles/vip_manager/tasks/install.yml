@@ -1,3 +1,7 @@
+- ansible.builtin.import_role:
+    name: patroni
+    tasks_from: found
+
 # The unit is written before the package is installed, so that vip-manager does not start without a configuration.
 - name: Write the unit
   ansible.builtin.template:

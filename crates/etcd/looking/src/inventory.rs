@@ -69,6 +69,10 @@ pub fn of(context: &EtcdContext, cluster: &Cluster) -> Inventory {
 
 /// Whether a variable protects the host's data, or cannot be read.
 fn is_protected(scope: &TaskScope) -> bool {
+    if super::ownership::protection(scope).is_some() {
+        return true;
+    }
+
     let protections = [("etcd_safeguard", true), ("etcd_keep", true), ("etcd_clean", false)];
     protections.into_iter().any(|(name, protecting)| match specified::read(scope, name) {
         Ok(Some(value)) => value.as_bool() == Some(protecting),

@@ -1,11 +1,11 @@
-//! Decides whether a run may replace the files of a member that another tool has set up.
+//! Decides what a run may do to a member that another tool has set up, and with that tool's inventory.
 //!
 //! In: the author that the member's host names, and the host's variables. Out: a refusal, or none.
 //!
 //! **Invariant:** such files are replaced only if the user has decided so. An inventory that merely has the host is no
 //! decision: it may be the other tool's own.
 //!
-//! Not here: who the author is (`crates/etcd/member/src/examiner/author.rs`). A purge needs no ownership.
+//! Not here: who the author is (`crates/etcd/member/src/examiner/author.rs`).
 
 use crate::context::cluster::expression;
 use quorate_vars::TaskScope;
@@ -26,6 +26,18 @@ pub fn refusal(scope: &TaskScope, author: &str) -> Option<String> {
         "the member on {host} was set up by {author}, and Quorate rewrites only its own files. Nothing was changed. To work \
          with the member as it is, set `etcd_keep: true`. To let Quorate replace its files, run `quorate import {host}` in \
          an empty folder, and set `etcd_keep: false` there"
+    ))
+}
+
+/// What protects the clusters of an inventory that was written for another project. There, `etcd.yml` may never purge, so
+/// the lack of a safeguard is no decision. Only the command line turns this off.
+pub fn protection(scope: &TaskScope) -> Option<String> {
+    let name = scope.shared.variable_of_others.get()?;
+    if scope.shared.extra.contains_key("etcd_safeguard") {
+        return None;
+    }
+    Some(format!(
+        "`{name}` shows that the inventory is another project's, and -e etcd_safeguard=false is missing"
     ))
 }
 

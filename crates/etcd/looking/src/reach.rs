@@ -10,7 +10,7 @@
 use super::pods;
 use super::preview::Preview;
 use super::routes::{self, CONTROLLER, HelperRoute, access};
-use crate::context::cluster::{Cluster, EtcdContext, Pki, flag, text};
+use crate::context::cluster::{Cluster, EtcdContext, Pki, flag, pki, text};
 use crate::discovery::credentials::Credentials;
 use crate::inventory;
 use quorate_etcd::endpoint::Scheme;
@@ -30,8 +30,8 @@ use zeroize::Zeroizing;
 pub enum Fallback {
     /// Nothing: a task has chosen its credentials.
     Nothing,
-    /// The password in `etcd_root_password`. With `etcd_keep`, also what the hosts have: the operator's certificate is
-    /// only a copy from there. Other operations need the project's keys, and must not begin without them.
+    /// The password in `etcd_root_password`. With `etcd_keep` or Pigsty's CA, also what the hosts have: the operator's
+    /// certificate is only a copy from there. Other operations need the project's keys, and must not begin without them.
     Inventory,
     /// That password, and the certificates and passwords on the hosts.
     Hosts,
@@ -278,7 +278,9 @@ impl ClusterConnections {
         if seen.is_denied && root.is_some() {
             self.try_credentials(Credentials { identity: None, login: root.clone() }, &mut seen).await;
         }
-        members.retain(|it| fallback == Fallback::Hosts || flag(&context.scope(&it.host), "etcd_keep"));
+        let is_of_others =
+            |host: &str| flag(&context.scope(host), "etcd_keep") || pki(&context.scope(host)).is_pigstys();
+        members.retain(|it| fallback == Fallback::Hosts || is_of_others(&it.host));
         for member in &members {
             if standing(&seen) == Standing::Accepted {
                 break;

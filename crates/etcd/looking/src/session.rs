@@ -48,7 +48,8 @@ impl<'a> EtcdSession<'a> {
             ca: given(ca, |pki| pki.ca),
             cert: given(cert, |pki| pki.cert),
             key: given(key, |pki| pki.key),
-        };
+        }
+        .or_pigstys(call.scope);
         let login = args.nonempty("login_user").map(|user| {
             EtcdLogin::new(user, Zeroizing::new(args.str("login_password").unwrap_or_default().to_owned()))
         });

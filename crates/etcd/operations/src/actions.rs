@@ -81,7 +81,7 @@ fn pki(call: &EtcdCall<'_>) -> Result<Pki, TaskFailure> {
             None => PathBuf::from(text),
         })
     };
-    Ok(Pki { ca: path("ca")?, cert: path("cert")?, key: path("key")? })
+    Ok(Pki { ca: path("ca")?, cert: path("cert")?, key: path("key")? }.or_pigstys(call.scope))
 }
 
 fn context(call: &EtcdCall<'_>) -> EtcdContext {

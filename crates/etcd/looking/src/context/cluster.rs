@@ -262,36 +262,59 @@ fn sources(context: &EtcdContext) -> String {
     sources.iter().map(shown).collect()
 }
 
-/// The paths in `etcd_operator`, or the files in `pki_dir`. This directory is beside the inventory by default.
+/// The paths in `etcd_operator`, or the files in `pki_dir`.
 pub fn pki(scope: &TaskScope) -> Pki {
-    let dir = PathBuf::from(text(scope, "pki_dir").filter(|dir| !dir.is_empty()).unwrap_or_else(|| {
+    let (dir, operator) = (pki_dir(scope), value(scope, "etcd_operator"));
+    let named = |part: &str, usual: &str| match operator.as_ref().and_then(|parts| parts.get(part)) {
+        Some(path) if path.is_truthy() => PathBuf::from(str_of(path)),
+        _ => dir.join(usual),
+    };
+    let [ca, cert, key] = OPERATOR_FILES;
+    Pki { ca: named("ca", ca), cert: named("cert", cert), key: named("key", key) }.or_pigstys(scope)
+}
+
+/// The CA's certificate, and the operator's certificate and key, below `pki_dir`.
+const OPERATOR_FILES: [&str; 3] = ["ca.crt", "etcd/root.crt", "etcd/root.key"];
+/// Pigsty has its CA in a separate directory there.
+const PIGSTYS_CA: &str = "ca/ca.crt";
+
+/// It is beside the inventory by default.
+fn pki_dir(scope: &TaskScope) -> PathBuf {
+    PathBuf::from(text(scope, "pki_dir").filter(|dir| !dir.is_empty()).unwrap_or_else(|| {
         let inventory =
             expression(scope, "{{ inventory_dir | default('.', true) }}").unwrap_or_else(|| ".".into());
         format!("{inventory}/files/pki")
-    }));
-    let operator = value(scope, "etcd_operator");
-    let named = |part: &str, otherwise: &str, pigsty: &str| {
-        let given = match &operator {
-            Some(Value::Dict(parts)) => parts.get(part).filter(|path| path.is_truthy()).map(str_of),
-            _ => None,
+    }))
+}
+
+impl Pki {
+    /// The same, with Pigsty's file for each of the usual ones that is missing. There, only members have certificates.
+    #[must_use]
+    pub fn or_pigstys(self, scope: &TaskScope) -> Self {
+        let found = |given: PathBuf, usual: &str, theirs: &dyn Fn() -> String| {
+            if given.exists() {
+                return given;
+            }
+            let dir = pki_dir(scope);
+            let theirs = dir.join(theirs());
+            if given == dir.join(usual) && theirs.exists() { theirs } else { given }
         };
-        given.map_or_else(
-            || {
-                let (ours, theirs) = (dir.join(otherwise), dir.join(pigsty));
-                if !ours.exists() && theirs.exists() { theirs } else { ours }
-            },
-            PathBuf::from,
-        )
-    };
-    // Pigsty has its CA in a separate directory, and only members have certificates there
-    let member = |end: &str| {
-        let part = |name| text(scope, name).unwrap_or_default();
-        format!("etcd/{}-{}.{end}", part("etcd_cluster"), part("etcd_seq"))
-    };
-    Pki {
-        ca: named("ca", "ca.crt", "ca/ca.crt"),
-        cert: named("cert", "etcd/root.crt", &member("crt")),
-        key: named("key", "etcd/root.key", &member("key")),
+        let member = |end: &str| {
+            let part = |name| text(scope, name).unwrap_or_default();
+            format!("etcd/{}-{}.{end}", part("etcd_cluster"), part("etcd_seq"))
+        };
+
+        let [ca, cert, key] = OPERATOR_FILES;
+        Self {
+            ca: found(self.ca, ca, &|| PIGSTYS_CA.to_owned()),
+            cert: found(self.cert, cert, &|| member("crt")),
+            key: found(self.key, key, &|| member("key")),
+        }
+    }
+
+    /// Whether the CA is Pigsty's.
+    pub(crate) fn is_pigstys(&self) -> bool {
+        self.ca.ends_with(PIGSTYS_CA)
     }
 }
 

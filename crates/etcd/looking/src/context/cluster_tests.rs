@@ -83,6 +83,13 @@ all:
     let main = Cluster::of(&context, "a").unwrap();
     assert_eq!(main.pki.ca, left.join("ca/ca.crt"));
     assert_eq!((main.pki.cert, main.pki.key), (left.join("etcd/main-1.crt"), left.join("etcd/main-1.key")));
+    let of_role =
+        Pki { ca: left.join("ca.crt"), cert: left.join("other.crt"), key: left.join("etcd/root.key") };
+    let found = of_role.or_pigstys(&context.scope("a"));
+    assert_eq!(
+        [found.ca, found.cert, found.key],
+        ["ca/ca.crt", "other.crt", "etcd/main-1.key"].map(|it| left.join(it))
+    );
     std::fs::write(left.join("ca.crt"), "x").unwrap();
     assert_eq!(Cluster::of(&context, "a").unwrap().pki.ca, left.join("ca.crt"));
 

@@ -28,7 +28,13 @@ fn output(call: &LookupCall, decision: &impl Serialize) -> Result<Vec<Value>> {
 
 /// Decides what `etcd.yml` does with the member on a host, or why it refuses.
 pub(super) fn setup(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
-    let input: SetupInput = input(call)?;
+    let mut input: SetupInput = input(call)?;
+    if input.may_purge
+        && let Some(protection) = quorate_looking::ownership::protection(scope)
+    {
+        (input.may_purge, input.protection) = (false, protection);
+    }
+
     let setup = input.decide();
     let text = |refusal: &SetupRefusal| {
         refusal.cause(&input) + &refusal.cure(&input.host).map(|cure| cure.sentence("")).unwrap_or_default()

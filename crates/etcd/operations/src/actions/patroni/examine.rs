@@ -12,6 +12,7 @@ use super::network::{self, Network};
 use crate::plan::ports::{self, Port, Way};
 use quorate_etcd::{Endpoint, Scheme};
 use quorate_host::Question;
+use quorate_host::clients::{Patroni, VipManager};
 use quorate_looking::clients::{self, script};
 use quorate_looking::context::cluster::{EtcdContext, text, value};
 use quorate_looking::patroni::host::prefix;
@@ -115,6 +116,7 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
         "interface" => interface,
         "refusals" => list(refusals),
         "vip_refusals" => list(vip_refusals),
+        "owner_refusal" => owner_refusal(wanted, own).unwrap_or_default(),
         "runs" => own.runs_postgres(),
     };
     if let Some(version) = [own].into_iter().chain(&machines).find_map(version) {
@@ -124,6 +126,31 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
         result.insert("warnings", list(vec![warning]));
     }
     Ok(result)
+}
+
+/// The refusal to replace the unit or the file of a Patroni or a vip-manager that `pgsql.yml` has not set up.
+fn owner_refusal(wanted: &Wanted, machine: &Machine) -> Option<String> {
+    let has_our_unit =
+        |it: &&Patroni| !it.is_ours && it.service.as_ref().is_some_and(|it| it.unit == "patroni");
+    // A package leaves a sample file, which is for no cluster of the inventory.
+    let is_for_cluster = |it: &&VipManager| {
+        !it.is_ours
+            && it.service.unit == "vip-manager"
+            && it.text.contains(&format!("{}leader", wanted.prefix))
+    };
+
+    let (program, file) = if let Some(patroni) = machine.report.patronis.iter().find(has_our_unit) {
+        ("Patroni", &patroni.config)
+    } else if wanted.virtual_ip.is_some() {
+        ("vip-manager", &machine.report.vip_managers.iter().find(is_for_cluster)?.config)
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{program} was set up by another tool or a person: {file} was not written by pgsql.yml. Nothing was changed there. To \
+         keep it, move the host from group pgsql to group etcd_clients, so that only its endpoints of etcd are updated. To let \
+         pgsql.yml configure it, first rename the file to {file}.old"
+    ))
 }
 
 /// The major version with which the data of a host was last run.
