@@ -130,6 +130,10 @@ impl Settings {
         Self(quorate_yaml::parse(text, FileId::default()).map(|it| it.root.to_value()).unwrap_or_default())
     }
 
+    pub(super) fn is_valid(&self) -> bool {
+        self.0.as_dict().is_some()
+    }
+
     fn get(&self, path: &str) -> Option<&Value> {
         path.split('.').try_fold(&self.0, |value, name| value.get(name)).filter(|it| !it.is_null())
     }

@@ -198,6 +198,12 @@ impl Work<'_> {
     /// The text that the role has for the file of a host.
     fn wanted(&self, program: Program, host: &str) -> Result<Zeroizing<String>, TaskFailure> {
         match quorate_vars::specified::read(&self.context.scope(host), program.variable()) {
+            // the parser's message could have a password
+            Ok(Some(text)) if !Settings::of(&str_of(&text)).is_valid() => Err(TaskFailure::action(format!(
+                "{} for {host} would not be valid YAML, and was not changed. Correct its template in the project",
+                program.file()
+            ))
+            .because(FailureCause::Refused)),
             Ok(Some(text)) => Ok(Zeroizing::new(str_of(&text))),
             Ok(None) => Err(TaskFailure::action(format!("{host} has no {}", program.variable()))),
             Err(error) => {
@@ -286,6 +292,13 @@ impl Work<'_> {
             tokio::time::sleep(INTERVAL).await;
             let now = Machine::all(&self.context, &hosts, &hosts, &[]).await.map_err(|it| message(&it))?;
             let mut round = verify::try_all(&self.context, &now).await;
+            // otherwise it would count as stopped on purpose
+            let has_ended = |it: &Machine| {
+                it.host == *host && it.vip_manager().is_none_or(|it| it.service.activity == Activity::Stopped)
+            };
+            if program == Program::VipManager && change.is_started && now.iter().any(has_ended) {
+                round.faults.push(Fault::exited(host));
+            }
             round.faults.retain(|it| !it.is_among(before));
 
             // Patroni reloads in its next cycle, and then lets PostgreSQL load its files.

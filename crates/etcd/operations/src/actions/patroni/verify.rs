@@ -49,6 +49,11 @@ pub(super) struct Fault {
 }
 
 impl Fault {
+    /// The vip-manager of a host was started, and does not run.
+    pub(super) fn exited(host: &str) -> Self {
+        Self { host: host.to_owned(), check: Check::VipManager, why: "it has exited".to_owned() }
+    }
+
     pub(super) fn is_among(&self, others: &[Fault]) -> bool {
         others.iter().any(|it| it.host == self.host && it.check == self.check)
     }
@@ -307,15 +312,15 @@ async fn try_api(context: &EtcdContext, from: &Machine, to: &Machine) -> Option<
 fn vip_fault(machine: &Machine) -> Option<Fault> {
     let service = &machine.vip_manager()?.service;
     let settings = Settings::of(machine.vip_text());
-    let ip = settings.virtual_ip()?;
-    let (has_address, is_primary) = (machine.report.addresses.contains(&ip), machine.is_primary());
+    let has_address = settings.virtual_ip().is_some_and(|ip| machine.report.addresses.contains(&ip));
+    let (ip, is_primary) = (settings.text("ip"), machine.is_primary());
 
     let (check, why) = if has_address && !is_primary {
         (Check::Holder, format!("has the virtual IP {ip}, but not the primary"))
     } else if service.activity == Activity::Stopped {
         return None;
     } else if service.pid.is_none() {
-        (Check::VipManager, "it has exited".to_owned())
+        return Some(Fault::exited(&machine.host));
     } else if service.connections.is_empty() && settings.text("dcs-type") == "etcd" {
         (Check::VipManager, "it has no connection to etcd".to_owned())
     } else if is_primary && !has_address {
@@ -338,7 +343,17 @@ pub(super) async fn explain(context: &EtcdContext, faults: &[Fault]) -> String {
 
 /// A sentence with the last errors in the log of a unit.
 pub(super) async fn last_errors(context: &EtcdContext, host: &str, unit: &str) -> String {
-    match script::run(context, host, r#"journalctl -q -o cat -n 300 -u "$1""#, &[unit], "").await {
+    // not as a script, in whose output each value after `=` would be masked
+    let argv: Value =
+        ["journalctl", "-q", "-o", "cat", "-n", "300", "-u", unit].into_iter().map(Value::from).collect();
+    let result =
+        script::module(context, host, "ansible.builtin.command", dict! {"argv" => argv}, false).await;
+    let log = result.map_err(|error| error.to_string()).and_then(|result| {
+        let part = |name| result.get(name).map(str_of).unwrap_or_default();
+        if part("rc") == "0" { Ok(part("stdout")) } else { Err(printable(&part("msg"))) }
+    });
+
+    match log {
         Ok(log) => match errors_in(&log)[..] {
             [] => format!("`journalctl -u {unit}` on {host} has no error lately"),
             ref errors => format!("the last errors of {unit} on {host}: {}", errors.join(" | ")),
@@ -349,7 +364,8 @@ pub(super) async fn last_errors(context: &EtcdContext, host: &str, unit: &str) -
 
 /// The last three different errors, the oldest first. A statement that PostgreSQL has rejected may have a password.
 fn errors_in(log: &str) -> Vec<String> {
-    const MARKS: [&str; 7] = ["error", "fatal", "critical", "panic", "exception:", "failed to", "invalid"];
+    const MARKS: [&str; 8] =
+        ["error", "fatal", "critical", "panic", "exception:", "failed to", "invalid", "main process exited"];
     // what follows each exit, and what a start causes
     const NOISE: [&str; 4] = ["password '", "password e'", "failed to start", "is starting up"];
 
@@ -411,6 +427,13 @@ mod tests {
             machine.report.addresses.extend(has_address.then(|| ip("10.0.0.2")));
             assert_eq!(vip_fault(&machine).map(|it| it.check), expected);
         }
+    }
+
+    #[test]
+    fn vip_manager_that_has_failed_is_a_fault_also_with_a_damaged_file() {
+        let mut machine = machine("", "ip: [");
+        machine.report.vip_managers[0].service.activity = Activity::Failed;
+        assert_eq!(vip_fault(&machine).map(|it| it.check), Some(Check::VipManager));
     }
 
     #[test]
