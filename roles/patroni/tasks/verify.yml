@@ -11,4 +11,4 @@
     has_launched: "{{ pg_start_primary is defined or here | selectattr('pg_vip_started', 'defined') | list != [] }}"
     rolls: "{{ here | map(attribute='pg_rolled', default={}) | list + here | map(attribute='pg_vip_rolled', default={}) | list }}"
   any_errors_fatal: true
-  when: inventory_hostname == pg_speaker and (has_launched or rolls | select('changed') | list != [])
+  when: inventory_hostname == pg_speaker and ('pg_verify' in ansible_run_tags or has_launched or rolls | select('changed') | list != [])
