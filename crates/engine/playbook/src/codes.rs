@@ -88,7 +88,7 @@ pub const CODES: &[Code] = &[
     ("E0310", "No task has a tag that was given with -t or --skip-tags.", "Check its spelling. --list-tags lists all tags."),
     ("E0311", "-e sets a variable that nothing reads.", "Check its spelling, or remove it. The playbook, its roles and templates and the inventory were searched."),
     ("E0312", "No task has the name that was given with --start-at-task.", "Check its spelling. --list-tasks lists all tasks."),
-    ("E0313", "The inventory sets a variable with the prefix of a Quorate role, such as `etcd_`, but nothing uses it.", "Correct its name; `quorate schema inventory` lists all names. A variable that a template, a task or a role of the project uses may have any name."),
+    ("E0313", "The inventory sets a variable that nothing uses, and that is nearly one of a Quorate role.", "Correct its name; `quorate schema inventory` lists all names. A variable that a template, a task or a role of the project uses may have any name."),
     ("E0314", "A run would purge a running member, and its command line looks like a mistake: -l or -t is empty, no expression reads a variable of -e, or the playbook belongs to another project than the inventory.", "Correct the option that the message names. If the command is right as it is, add --lenient."),
     ("E0400", "A variable is not defined for this host.", "Set it in the inventory, in `vars` or with -e, or use the filter `default('')`. `quorate explain NAME` shows every definition. The task changed nothing."),
     ("E0401", "A value has no attribute or item with this name.", "Show the value with `debug: var=NAME`. For an attribute that may be missing, use the filter `default(…)`. The task changed nothing."),

@@ -37,7 +37,7 @@ pub fn protection(scope: &TaskScope) -> Option<String> {
         return None;
     }
     Some(format!(
-        "`{name}` shows that the inventory is another project's, and -e etcd_safeguard=false is missing"
+        "the inventory is another project's (it has `{name}`) and counts as protected without -e etcd_safeguard=false"
     ))
 }
 

@@ -97,17 +97,9 @@ impl SetupRefusal {
         let SetupInput { host, cluster_name: name, peer, data, protection, .. } = input;
         let announce =
             format!("quorate etcdctl member add {} --learner=true --peer-urls={peer}", input.member);
-        let (found, answers) = (input.seen.why.join("; "), input.cluster.why.join("; "));
+        let answers = input.cluster.why.join("; ");
         match self {
-            Self::Runs if input.seen.verdict == Some(Liveness::Unknown) => format!(
-                "it is not known whether a member runs on {host} ({found}), and {protection}, so its data was left \
-                 alone. Check that the host has the address of {peer} (etcd_address), and that no firewall drops \
-                 packets to etcd's ports"
-            ),
-            Self::Runs => format!(
-                "this run would destroy the member on {host} ({found}), but {protection}, which forbids it. Nothing \
-                 was changed. Only etcd.yml -t etcd_purge destroys the cluster anyway"
-            ),
+            Self::Runs => why_protected(input),
             Self::OtherCluster { members, strangers } => format!(
                 "the etcd on {host} is a member of another cluster, whose members are {}; {} {} not in this \
                  inventory. Nothing was changed. First remove {host} from that cluster: run quorate remove with that \
@@ -199,4 +191,22 @@ impl SetupRefusal {
             ),
         }
     }
+}
+
+/// The cause of [`SetupRefusal::Runs`].
+fn why_protected(input: &SetupInput) -> String {
+    let SetupInput { host, peer, protection, .. } = input;
+    let found = input.seen.why.join("; ");
+    if input.seen.verdict == Some(Liveness::Unknown) {
+        return format!(
+            "it is not known whether a member runs on {host} ({found}), and {protection}, so its data was left \
+             alone. Check that the host has the address of {peer} (etcd_address), and that no firewall drops \
+             packets to etcd's ports"
+        );
+    }
+
+    format!(
+        "this run would destroy the member on {host} ({found}), but {protection}, which forbids it. Nothing \
+         was changed. Only etcd.yml -t etcd_purge destroys the cluster anyway"
+    )
 }
