@@ -120,7 +120,7 @@ pub const CODES: &[Code] = &[
     ("W0145", "A module ignores an unknown argument.", "Remove it, or correct its name. `quorate doc MODULE` lists the arguments."),
     ("W0161", "A template or a condition means something else with another release of ansible-core.", "Rewrite it, or set `ansible_release` under [quorate] in ansible.cfg to the release for which the project was written."),
     ("W0208", "A callback plug-in in Python is not loaded.", "Install ansible-core on the controller, or read the events of the run from the file of --events."),
-    ("W0310", "The inventory sets a variable that nothing reads, but a variable with a similar name is read: probably a typo.", "Correct the name."),
+    ("W0310", "The inventory sets a variable that nothing reads, but a variable with a similar name is read: probably a typo. Or it has the prefix of a Quorate role, such as `etcd_`, and no role has it.", "Correct the name. A variable of another project has no effect here."),
     ("W0311", "A task reads a variable that no file of the project defines.", "Correct the name, define it, or pass it with -e."),
     ("G0101", "The last check of the cluster's state is too old.", "No action is needed: Quorate checks the state again. If the message appears again, the members respond slowly."),
     ("G0102", "The step would leave the cluster without a quorum.", "First restart the members that are down; the message lists them."),
