@@ -7,7 +7,7 @@
       # Up to 0.6.0, only a comment in the profile showed that.
       - |
         if [ -e /etc/etcd/quorate-admin.json ] || grep -qs 'written by etcd.yml' /etc/profile.d/etcdctl.sh; then echo quorate
-        elif [ -e /etc/profile.d/etcdctl.sh ] || [ -e /etc/etcd/server.key ]; then echo others
+        elif [ -s /etc/profile.d/etcdctl.sh ] || [ -e /etc/etcd/server.key ]; then echo others
         else echo nobody; fi
   loop: "{{ etcd_own_admins }}"
   delegate_to: "{{ item }}"

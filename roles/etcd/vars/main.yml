@@ -59,7 +59,7 @@ etcd_do:
 etcd_refusal:
   inventory: "{{ lookup('quorate.etcd', 'inventory_refusal') }}"
   data: "{{ lookup('quorate.etcd', 'data_refusal') }}"
-  owner: "{{ lookup('quorate.etcd', 'owner_refusal') }}"
+  ownership: "{{ lookup('quorate.etcd', 'owner_refusal') }}"
   urls: "{{ lookup('quorate.etcd', 'urls_refusal') }}"
   trust: "{{ lookup('quorate.etcd', 'trust_refusal') }}"
   restore: "{{ lookup('quorate.etcd', 'restore_refusal') }}"
