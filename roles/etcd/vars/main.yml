@@ -18,6 +18,7 @@ etcd_endpoints: "{{ lookup('quorate.etcd', 'endpoints') }}"
 etcd_learners: "{{ lookup('quorate.etcd', 'learners') }}"
 etcd_expected: "{{ lookup('quorate.etcd', 'expected') }}"    # `expect` of etcd_health for this host's member
 etcd_clientless: "{{ lookup('quorate.etcd', 'clientless') }}"    # hosts that clients must not use
+etcd_avoids_learners: true    # tells this role from copies of 0.6.0 and before, whose clients get a member before its promotion
 etcd_admins: "{{ lookup('quorate.etcd', 'admins') }}"    # they get etcdctl's environment, too
 etcd_own_admins: "{{ lookup('quorate.etcd', 'own_admins') }}"    # the same on etcd_speaker, and none on other hosts
 etcd_postgres: "{{ lookup('quorate.etcd', 'postgres') }}"
