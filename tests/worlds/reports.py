@@ -77,12 +77,11 @@ def of_doctor(result: Result) -> Answer:
 
 def of_check(result: Result) -> Answer:
     """Of a run with `etcd_check_fail`."""
-    demand_report("etcd-check.yml", result, (0, 2, 4), r"cluster \S+: (\d+ of \d+ voters are healthy|NO QUORUM)")
+    demand_report("etcd-check.yml", result, (0, 2, 4), r"cluster \S+: (\d+ of \d+ voters are healthy|NO QUORUM|UNKNOWN)")
     messages = result.stdout.split("\nerror[")[0]
     commands = re.findall(r"Next[^:\n]*: (quorate (?!doctor|status)[^;\n]*)", messages)
-    return Answer(
-        "etcd-check.yml", result.returncode == 0, "NO QUORUM" in result.stdout, [], commands, counts(result.stdout)
-    )
+    reports_outage = bool(re.search(r"cluster \S+: (NO QUORUM|UNKNOWN)", result.stdout))
+    return Answer("etcd-check.yml", result.returncode == 0, reports_outage, [], commands, counts(result.stdout))
 
 
 def lasting(command: str) -> str:

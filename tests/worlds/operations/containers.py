@@ -143,7 +143,7 @@ def take_rke_over(site: Site, operator: Operator) -> None:
     with edited(site, r"^ *etcd_data:.*\n", ""):
         operator.refuses("etcd-restart.yml", "has its data in /var/lib/etcd, but etcd_data")
     must(site.lab.shell("cp -a files ../saved; rm files/pki/ca.*"))
-    operator.refuses(f"etcd-add.yml -l {site.client}", "the certificates are wrong")
+    operator.refuses(f"etcd-add.yml -l {site.client}", "the certificates are missing or wrong")
     must(site.lab.shell("rm -r files; mv ../saved files"))
     twice(site, operator, f"etcd-clients.yml -e etcd_client_rke_out={(file := site.lab.work / 'cluster-etcd.yml')}")
     text = file.read_text()

@@ -26,6 +26,9 @@ pub struct Measured {
 struct Quoted {
     alarms: Vec<String>,
     why: Vec<String>,
+    /// Why the members could not be asked; empty if they could.
+    #[serde(default)]
+    unknown: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -158,7 +161,7 @@ impl Measured {
             let found = match &host.survey {
                 None => vec!["the host is unreachable".to_owned()],
                 Some(survey) => [
-                    member(host, known),
+                    member(host, known, &self.state),
                     self.network(host, known),
                     surroundings(host, survey),
                     due.iter().filter(|(name, _)| *name == host.name).map(|(_, line)| line.clone()).collect(),
@@ -173,13 +176,16 @@ impl Measured {
     }
 
     fn summary(&self, known: &Known) -> Vec<String> {
-        let (name, cluster, Quoted { alarms, why }) =
+        let (name, cluster, Quoted { alarms, why, unknown }) =
             (&known.inventory.cluster, &known.facts.cluster, &self.state);
         let (members, quorum) = (&cluster.members, known.facts.has_quorum());
         let voters = members.iter().filter(|it| !it.learner).count();
         let serving: Vec<&Member> = members.iter().filter(|it| !it.learner && is_healthy(it)).collect();
         let count = quorate_planner::quorum::VoterCount::new(serving.len(), voters);
         let mut lines = vec![match count.spare() {
+            _ if !quorum && !unknown.is_empty() => {
+                format!("cluster {name}: UNKNOWN, no member could be asked")
+            }
             _ if !quorum => format!("cluster {name}: NO QUORUM"),
             0 => format!("cluster {name}: {} of {voters} voters are healthy, NONE may fail", serving.len()),
             spare => format!(
@@ -248,9 +254,10 @@ fn is_healthy(member: &Member) -> bool {
     matches!(member.health, Health::Healthy | Health::Behind(_))
 }
 
-fn member(host: &Host, known: &Known) -> Vec<String> {
+fn member(host: &Host, known: &Known, state: &Quoted) -> Vec<String> {
     let (name, members) = (&host.name, &known.facts.cluster.members);
     let health = match members.iter().find(|it| it.peer_urls.contains(&host.peer)) {
+        _ if !state.unknown.is_empty() => Some("the member could not be asked".to_owned()),
         _ if known.answering().next().is_none() => Some("no member answers".to_owned()),
         None => Some("the host is not in the cluster's member list".to_owned()),
         Some(it) if is_healthy(it) || it.learner => None,

@@ -45,6 +45,9 @@ pub(crate) struct Row {
     pub(crate) round_trip_ms: Option<Percentiles>,
 }
 
+/// The state of a member that could not be asked, although it listens.
+const REJECTS: &str = "TLS or login fails";
+
 /// Applies all rules to a cluster.
 pub fn diagnose(cluster: &Cluster) -> Diagnosis {
     let cluster = &cluster.measured();
@@ -82,7 +85,7 @@ fn row(cluster: &Cluster, member: &Member) -> Row {
         Health::Healthy if entry.map(|it| it.id) == cluster.facts.cluster.leader => "leader",
         Health::Healthy => "follower",
         Health::Behind(_) => "behind",
-        Health::Rejects(_) => "TLS or login fails",
+        Health::Rejects(_) => REJECTS,
         Health::NotServing(_) | Health::Silent | Health::Down | Health::Unreachable => "not serving",
     };
     let installed = || member.state.program.as_ref()?.release.clone();
@@ -143,9 +146,10 @@ fn rows_of_pods(cluster: &Cluster) -> impl Iterator<Item = Row> {
 impl Diagnosis {
     /// Such as `2 of 3 voters are healthy`.
     pub(crate) fn summary(&self) -> String {
+        let all_reject = !self.members.is_empty() && self.members.iter().all(|it| it.state == REJECTS);
         if self.quorum {
             format!("{} of {} voters healthy", self.healthy, self.voters)
-        } else if self.findings.first().is_some_and(|it| it.kind == Kind::Unknown) {
+        } else if all_reject || self.findings.first().is_some_and(|it| it.kind == Kind::Unknown) {
             "its state is unknown".to_owned()
         } else if self.findings.first().is_some_and(|it| it.kind == Kind::Slow) {
             "no quorum answers".to_owned()

@@ -324,7 +324,7 @@ impl fmt::Display for Reason {
                  ({why}). To create an empty cluster all the same: -e etcd_sync_create=true"
             ),
             Self::Certificates(why) => format!(
-                "the certificates are wrong, but the data may be intact ({}). Put the cluster's CA and the \
+                "the certificates are missing or wrong, but the data may be intact ({}). Put the cluster's CA and the \
                  operator's certificate into pki_dir",
                 why.join("; ")
             ),

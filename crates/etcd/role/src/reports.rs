@@ -104,6 +104,8 @@ pub(crate) struct Cluster {
     pub(crate) members: Vec<Entry>,
     pub(crate) alarms: Vec<String>,
     pub(crate) why: Vec<String>,
+    /// Why the members could not be asked; empty if they could.
+    pub(crate) unknown: String,
 }
 
 impl Cluster {

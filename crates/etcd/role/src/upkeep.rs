@@ -70,7 +70,9 @@ pub(crate) fn checked_certificates(vars: &Vars<'_>) -> Result<Vec<String>> {
 /// Why `etcd-check.yml` fails. Without a quorum, no client can write, so it always does.
 pub(crate) fn check_failure(vars: &Vars<'_>) -> Result<String> {
     let (cluster, findings) = (vars.read::<Cluster>("etcd_now")?, vars.texts("etcd_findings")?);
-    Ok(if !cluster.quorum {
+    Ok(if !cluster.unknown.is_empty() {
+        format!("the state of cluster {} is unknown: {}", vars.text("etcd_cluster")?, cluster.unknown)
+    } else if !cluster.quorum {
         format!("cluster {} has no quorum: {}", vars.text("etcd_cluster")?, cluster.why.join("; "))
     } else if !vars.flag("etcd_check_fail")? {
         String::new()

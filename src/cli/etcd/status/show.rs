@@ -76,7 +76,7 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
         }
         ClusterState::NoQuorum if cluster.absent => (Tone::Warning, "does not exist yet".to_owned()),
         ClusterState::NoQuorum => (Tone::Error, "NO QUORUM".to_owned()),
-        ClusterState::Unknown => (Tone::Error, "UNKNOWN, no member answers".to_owned()),
+        ClusterState::Unknown => (Tone::Error, "UNKNOWN, no member could be asked".to_owned()),
         state => {
             let tone = if state == ClusterState::Ok { Tone::Ok } else { Tone::Warning };
             let may = match cluster.may_fail {
