@@ -93,6 +93,14 @@ impl HostGroups {
         group.hosts().entry(host.to_owned()).or_insert(false);
         group.clone()
     }
+
+    /// Whether a refusal includes this host, which has not received it yet.
+    fn has_refusal_for(&self, name: &GroupKey, host: &str) -> bool {
+        let all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        all.get(name).is_some_and(|group| {
+            matches!(group.decision.get(), Some((_, GroupDecision::Refused(_)))) && group.can_join(host)
+        })
+    }
 }
 
 /// A host that counts for its group, although it may not need the answer.
@@ -141,11 +149,15 @@ impl Guard {
         let one_after_another = hosts_of_delegated_items(call, &request.cluster);
         let in_turn = one_after_another.len() > 1;
         let expected = if in_turn { one_after_another } else { expected_hosts(call, &request.cluster, &own) };
-        if expected.len() < 2 && request.cluster.spec.members.len() > 1 {
-            return GroupDecision::Alone;
-        }
         let item = if in_turn { usize::MAX } else { call.nth };
         let name = (call.step.id, item, request.cluster.name().to_owned());
+
+        // Hosts that were refused have failed, and are no longer expected. That must not leave the last one alone.
+        let is_alone = expected.len() < 2 && !self.groups.has_refusal_for(&name, &own);
+        if is_alone && request.cluster.spec.members.len() > 1 {
+            return GroupDecision::Alone;
+        }
+
         loop {
             let group = self.groups.join(&name, &own);
             let waiting = Counted::begin(&self.groups.waiting);
