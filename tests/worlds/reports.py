@@ -77,7 +77,8 @@ def of_doctor(result: Result) -> Answer:
 
 def of_check(result: Result) -> Answer:
     """Of a run with `etcd_check_fail`."""
-    demand_report("etcd-check.yml", result, (0, 2, 4), r"cluster \S+: (\d+ of \d+ voters are healthy|NO QUORUM|UNKNOWN)")
+    heading = r"cluster \S+: (\d+ of \d+ voters are healthy|NO QUORUM|UNKNOWN)"
+    demand_report("etcd-check.yml", result, (0, 2, 4), heading)
     messages = result.stdout.split("\nerror[")[0]
     commands = re.findall(r"Next[^:\n]*: (quorate (?!doctor|status)[^;\n]*)", messages)
     reports_outage = bool(re.search(r"cluster \S+: (NO QUORUM|UNKNOWN)", result.stdout))
