@@ -75,12 +75,18 @@ fn user() -> u32 {
     rustix::process::geteuid().as_raw()
 }
 
-fn unpack(cache: &Path) -> io::Result<PathBuf> {
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(cache)?;
-    let about = cache.symlink_metadata()?;
+/// Creates a folder for files that a run executes. Fails if others could change them.
+pub fn create_private(folder: &Path) -> io::Result<()> {
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+    let about = folder.symlink_metadata()?;
     if about.uid() != user() || about.mode() & 0o022 != 0 {
         return Err(io::Error::other("other users can write to it"));
     }
+    Ok(())
+}
+
+fn unpack(cache: &Path) -> io::Result<PathBuf> {
+    create_private(cache)?;
     let folder = cache.canonicalize()?.join(format!("quorate-shipped-{HASH}"));
     for (path, text) in PROJECT {
         let path = folder.join(path.strip_prefix("playbooks/").unwrap_or(path));

@@ -18,6 +18,7 @@ use quorate_vars::render;
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::SystemTime;
 use tokio::io::AsyncWriteExt as _;
 
 fn text(call: &ActionCall<'_>, name: &str) -> Option<String> {
@@ -138,18 +139,18 @@ struct CachedFile {
 
 /// Metadata that changes whenever the file changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Stamp {
+pub(super) struct Stamp {
     inode: (u64, u64),
     size: u64,
     changed: (i64, i64),
 }
 
 impl Stamp {
-    /// `None` if the file was changed within the last 2 s: another change could then have the same time.
-    fn of(path: &Path) -> Option<Self> {
+    /// `None` if the file was changed later than 2 s before it was read: another change could then have the same time.
+    pub(super) fn of(path: &Path, read_at: SystemTime) -> Option<Self> {
         use std::os::unix::fs::MetadataExt as _;
         let meta = std::fs::metadata(path).ok()?;
-        let is_old_enough = meta.modified().ok()?.elapsed().is_ok_and(|age| age.as_secs() >= 2);
+        let is_old_enough = read_at.duration_since(meta.modified().ok()?).is_ok_and(|age| age.as_secs() >= 2);
         let changed = (meta.ctime(), meta.ctime_nsec());
         is_old_enough.then_some(Stamp { inode: (meta.dev(), meta.ino()), size: meta.len(), changed })
     }
@@ -171,7 +172,7 @@ fn content_of(
     path: &Path,
     kept_in: KeptIn,
 ) -> Result<(Hash, u64, BlobSource), TaskFailure> {
-    let stamp = Stamp::of(path);
+    let stamp = Stamp::of(path, SystemTime::now());
     let cached = call.run.contents.cached().get(path).filter(|cached| Some(cached.stamp) == stamp).cloned();
     if let Some(cached) = cached {
         let bytes = cached.bytes.as_ref().and_then(Weak::upgrade);

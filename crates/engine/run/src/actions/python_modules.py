@@ -1,11 +1,36 @@
 # Packs a module with the controller's ansible-core, with a placeholder for its arguments.
-# In: JSON on standard input. Out: the version of ansible-core and the packed module on standard output. Exit status 3:
-# this ansible-core cannot pack the module; 4: it does not have the module.
+# In: JSON on standard input. Out, on standard output: a line with the version of ansible-core, a line of JSON with the paths that the
+# result depends on, and the packed module. Exit status 3: this ansible-core cannot pack the module; 4: it does not have the module.
+import glob
 import json
+import os
 import sys
 
 from values import find_collections
 
+opened: set[str] = set()
+
+
+def note_file(event: str, arguments: tuple[object, ...]) -> None:
+    if event == "open" and isinstance(arguments[0], (str, bytes, os.PathLike)):
+        opened.add(os.fsdecode(arguments[0]))
+
+
+def sources(collections: list[str], libraries: list[str]) -> list[str]:
+    """The files that were read, and the folders in which a new file could take the place of one."""
+    imported = {vars(module).get("__file__") or "" for module in list(sys.modules.values()) if hasattr(module, "__dict__")}
+    files = {path for path in opened | imported if path.endswith((".py", ".yml", ".json", ".cfg"))}
+    folders = {os.path.dirname(path) for path in files if path.endswith(".py")}
+
+    for root in collections + sys.path:
+        top = root if os.path.basename(root) == "ansible_collections" else os.path.join(root, "ansible_collections")
+        folders.update([top], glob.glob(glob.escape(top) + "/*"))
+    for library in libraries:
+        folders.update(folder for folder, _, _ in os.walk(library))
+    return sorted({os.path.abspath(path) for path in files | folders})
+
+
+sys.addaudithook(note_file)
 asked = json.load(sys.stdin)
 args = {"quorate": asked["mark"]}
 try:
@@ -46,4 +71,5 @@ given = repr(json.dumps({"ANSIBLE_MODULE_ARGS": args}))
 if text.count(given) != 1:
     print("the payload of ansible-core " + release.__version__ + " has another form", file=sys.stderr)
     sys.exit(3)
-sys.stdout.write(release.__version__ + "\n" + text.replace(given, asked["place"]))
+print(release.__version__, json.dumps(sources(asked["collections"], asked["module_utils"])), sep="\n")
+sys.stdout.write(text.replace(given, asked["place"]))

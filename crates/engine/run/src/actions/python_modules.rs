@@ -7,16 +7,19 @@
 //!
 //! Not here: filters, tests and lookups in Python (`quorate_vars::Plugins`), action plug-ins (`action_plugins`).
 
+mod cache;
+
 use super::{ActionCall, TaskFailure};
 use quorate_value::{Value, dict, to_json};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 use tokio::io::AsyncWriteExt as _;
 
 const SCRIPT: &str = include_str!("python_modules.py");
 
-/// The packed modules of a run. Each module is packed once.
+/// The packed modules of a run. Each module is packed, or read from the cache, once.
 #[derive(Debug, Default)]
 pub(crate) struct Payloads(tokio::sync::Mutex<Packed>);
 
@@ -81,36 +84,24 @@ async fn pack(
         "collections" => quorate_vars::collection_paths(&call.run.shared.options.playbook_dir, &call.run.shared.settings),
     };
     let request = to_json(&Value::dict(request));
-    let run_script = async {
-        let mut child = tokio::process::Command::new(&python)
-            .args(["-c", &quorate_vars::bridge::with_values(SCRIPT)])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()?;
-        if let Some(mut stdin) = child.stdin.take() {
-            stdin.write_all(request.as_bytes()).await?;
+    let script = quorate_vars::bridge::with_values(SCRIPT);
+
+    let entry = cache::Entry::of(&python, &script, &request);
+    let text = if let Some(text) = entry.read() {
+        text
+    } else {
+        let began = SystemTime::now();
+        let output = run_script(&python, &script, &request).await.map_err(|why| failure_because(&why))?;
+        // exit status 4: no collection has the module, or ansible-core is too old to find it
+        if file.is_none() && output.status.code() == Some(4) {
+            return Ok(None);
         }
-        child.wait_with_output().await
+        let text = printed(output).map_err(|why| failure_because(&why))?;
+        entry.write(&text, began);
+        text
     };
-    let output = tokio::time::timeout(std::time::Duration::from_mins(2), run_script)
-        .await
-        .map_err(|_| failure_because("timed out after two minutes"))?
-        .map_err(|e| failure_because(&quorate_playbook::os::plain_io(&e)))?;
-    // exit status 4: no collection has the module, or ansible-core is too old to find it
-    if file.is_none() && output.status.code() == Some(4) {
-        return Ok(None);
-    }
-    if !output.status.success() {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        return Err(failure_because(
-            stderr.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("no reason was given"),
-        ));
-    }
-    let text = String::from_utf8(output.stdout)
-        .map_err(|_| failure_because("the packed module is not UTF-8 text"))?;
-    let Some((version, payload)) = text.split_once('\n') else {
+
+    let Some(Answer { version, payload, .. }) = Answer::of(&text) else {
         return Err(failure_because("ansible-core returned nothing"));
     };
     quorate_vars::bridge::warn_if_untested(version);
@@ -123,4 +114,49 @@ async fn pack(
     let payload: Arc<str> = payload.into();
     packed.by_file.insert(path.to_path_buf(), payload.clone());
     Ok(Some(payload))
+}
+
+/// What the script prints.
+struct Answer<'a> {
+    version: &'a str,
+    /// The paths that the payload depends on, as JSON.
+    sources: &'a str,
+    payload: &'a str,
+}
+
+impl<'a> Answer<'a> {
+    fn of(text: &'a str) -> Option<Self> {
+        let mut parts = text.splitn(3, '\n');
+        Some(Self { version: parts.next()?, sources: parts.next()?, payload: parts.next()? })
+    }
+}
+
+async fn run_script(python: &Path, script: &str, request: &str) -> Result<Output, String> {
+    let run = async {
+        let mut child = tokio::process::Command::new(python)
+            .args(["-c", script])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        if let Some(mut stdin) = child.stdin.take() {
+            stdin.write_all(request.as_bytes()).await?;
+        }
+        child.wait_with_output().await
+    };
+    tokio::time::timeout(Duration::from_mins(2), run)
+        .await
+        .map_err(|_| "timed out after two minutes".to_owned())?
+        .map_err(|error| quorate_playbook::os::plain_io(&error))
+}
+
+/// The output of the script, or the last line of its errors.
+fn printed(output: Output) -> Result<String, String> {
+    if !output.status.success() {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let last = stderr.lines().rfind(|line| !line.trim().is_empty());
+        return Err(last.unwrap_or("no reason was given").to_owned());
+    }
+    String::from_utf8(output.stdout).map_err(|_| "the packed module is not UTF-8 text".to_owned())
 }
