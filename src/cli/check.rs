@@ -9,6 +9,7 @@ mod copies;
 pub(crate) mod files;
 mod members;
 pub(super) mod names;
+mod plugins;
 mod selection;
 pub(crate) mod tasks;
 mod values;
@@ -23,7 +24,6 @@ use quorate_playbook::playbook::{Keywords, LoadContext, RoleArguments, RoleFrom}
 use quorate_playbook::program::TagFilter;
 use quorate_report::display::{self, OutputStyle};
 use quorate_run::Playbook;
-use quorate_run::compile::PlayCompiler;
 use quorate_value::{JsonStyle, Span, Value, dict, source_of};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -202,6 +202,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
         }
         members::check(&project, &mut found.diags);
         values::check_shipped(&project, &mut found.diags);
+        found.in_python.extend(project.sources_in_python.used());
     }
     found.inventories += given.len();
     if !given.is_empty() && of(ProjectFileKind::Playbook).next().is_none() {
@@ -209,6 +210,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
         members::check(&project, &mut found.diags);
         values::check_shipped(&project, &mut found.diags);
         check_with_shipped_roles(&project, shape, &mut found.diags)?;
+        found.in_python.extend(project.sources_in_python.used());
     }
 
     // playbooks by folder, because each folder may have `group_vars` and `roles`
@@ -235,7 +237,7 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
             read.push(Playbook { path: path.display().to_string(), plays });
         }
         found.diags.extend(project.shared.loader().take_warnings());
-        found.in_python.extend(check_plugins(&project, &read, &mut found.diags));
+        plugins::check(&project, &read, &mut found);
         if has_inventory(&project) {
             for play in read.iter().flat_map(|book| &book.plays) {
                 values::check(&project, play, &mut found.diags);
@@ -312,21 +314,6 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
     });
     sort_and_dedup(&mut found.diags);
     Ok(found)
-}
-
-/// Reports the plug-ins that cannot run. Modules of collections get warnings, since the controller that runs the
-/// playbooks may have them. Returns those that run in Python.
-fn check_plugins(project: &Project, books: &[Playbook], out: &mut Vec<Diag>) -> BTreeSet<String> {
-    let plays: Vec<_> = books.iter().flat_map(|book| &book.plays).collect();
-    let found =
-        PlayCompiler::silent(&project.shared, TagFilter::default(), None).unusable_plugins(&plays, true);
-    out.extend(found.own.into_iter().chain(found.callbacks));
-    out.extend(found.installed.into_iter().map(|diag| Diag { severity: Severity::Warning, ..diag }));
-    // roles may have vars plug-ins, and the implicit localhost has variables, too
-    let inventory = project.shared.inventory();
-    let localhost = inventory.host_id("localhost").and_then(|host| inventory.host_vars(host).err());
-    out.extend(localhost.map(|error| quorate_vars::unreadable(&error)));
-    found.in_python
 }
 
 /// Whether the inventory has hosts besides the implicit localhost.
@@ -408,31 +395,8 @@ fn lint(project: &Project, linted: &mut HashSet<PathBuf>, found: &mut Findings) 
 
 /// Adds the diagnostics of a lint, and the plug-ins in Python that the templates of its files need.
 fn add_lint(project: &Project, lint: tasks::Lint, found: &mut Findings) {
-    let plugins = &project.shared.plugins;
     found.diags.extend(lint.found);
-    found
-        .in_python
-        .extend(plugins.used_by_templates().iter().map(|(kind, name)| format!("the {kind} {name}")));
-
-    for (name, span) in lint.lookups {
-        let short = name.strip_prefix("community.general.").unwrap_or(&name);
-        let is_built_in =
-            super::doc::summaries::LOOKUPS.iter().any(|(known, _)| [&name, short].contains(known));
-        let is_of_collection = quorate_playbook::playbook::short_name(&name).matches('.').count() >= 2;
-        if is_built_in || !is_of_collection {
-            continue;
-        }
-
-        if plugins.has("lookup", &name) {
-            found.in_python.insert(format!("the lookup {name}"));
-        } else {
-            // the controller that runs the playbook may have the collection
-            let diag = Diag::error("E0208", format!("Quorate does not have the lookup `{name}`"))
-                .at(span)
-                .help("install ansible-core and the collection of this lookup on the controller");
-            found.diags.push(Diag { severity: Severity::Warning, ..diag });
-        }
-    }
+    plugins::check_templates(project, lint.lookups, found);
 }
 
 /// Errors in arguments and syntax that would make a selected task fail. A run reports them before it connects to hosts.

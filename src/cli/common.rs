@@ -8,7 +8,8 @@ mod resolved;
 
 pub use output::start_live_view;
 pub(crate) use output::{
-    is_under_runner, minimal_run, run_with_output, run_with_view, silent_run, stdout_callback,
+    configured_in_python, is_under_runner, minimal_run, run_with_output, run_with_view, silent_run,
+    stdout_callback,
 };
 pub(super) use resolved::{own_inventory, roles_before_installation};
 
@@ -149,6 +150,8 @@ pub struct Project {
     /// Inventory sources that could not be read. Only under Ansible's names, and with `--lenient`, is a project with
     /// such sources loaded.
     unread: Vec<quorate_inventory::SourceFailure>,
+    /// The vars and inventory plug-ins.
+    pub(super) sources_in_python: Arc<quorate_vars::PythonSources>,
 }
 
 impl Project {
@@ -210,7 +213,7 @@ fn load(
     let vault = Arc::new(inputs::vault_secrets(shape, &settings)?);
     let extra = Arc::new(inputs::extra_vars(&shape.extra_vars, &vault, &settings, !resolved.is_strict())?);
     let own = Arc::new(OwnPlugins::new(&settings, &resolved.options.playbook_dir, &resolved.module_dirs));
-    let loaded = inventory::load(&mut resolved, &own, &vault, &extra, mistakes)?;
+    let (loaded, sources_in_python) = inventory::load(&mut resolved, &own, &vault, &extra, mistakes)?;
     let Resolved { caller, mut options, limit, look, output, search_paths, .. } = resolved;
     inputs::add_passwords(shape, &settings, &mut options.connection)?;
     quorate_playbook::secrets::show_hosts(
@@ -221,7 +224,7 @@ fn load(
     let loader = loader_env::loader(&shared, search_paths)?;
     let loader = if caller == Caller::Inspection { loader.keep_going() } else { loader };
     shared.loader.set(Arc::new(loader)).unwrap_or_else(|_| unreachable!("set once"));
-    Ok(Project { shared, limit, look, output, unread: loaded.failures })
+    Ok(Project { shared, limit, look, output, unread: loaded.failures, sources_in_python })
 }
 
 /// The error of a command that needs hosts, if no inventory was given at all.

@@ -25,7 +25,7 @@ pub(super) fn load(
     vault: &Arc<VaultSecrets>,
     extra: &Arc<Dict>,
     mistakes: &mut Vec<Diag>,
-) -> Result<LoadedInventory, CommandError> {
+) -> Result<(LoadedInventory, Arc<PythonSources>), CommandError> {
     let inspects = resolved.caller == Caller::Inspection;
     if inspects && resolved.sources.iter().any(|source| is_program(Path::new(source))) {
         resolved.sources.clear();
@@ -60,7 +60,7 @@ pub(super) fn load(
     if !inspects {
         report(&loaded, resolved)?;
     }
-    Ok(loaded)
+    Ok((loaded, in_python))
 }
 
 /// The options that the settings decide.

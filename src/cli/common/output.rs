@@ -32,10 +32,36 @@ pub(crate) fn run_with_view(project: &Project, view: ShortView, is_terse: bool) 
 
 /// The stdout callback, if ansible-core has to run it and can.
 fn printer_in_python(project: &Project) -> Option<String> {
+    foreign_printer(project).filter(|name| can_load(name))
+}
+
+/// The stdout callback, unless it is built in.
+fn foreign_printer(project: &Project) -> Option<String> {
     let name = written_callback(project);
-    let is_own = project.shared.plugins.own.file("callback", &name).is_some();
-    let is_built_in = !is_own && PRINTERS.contains(&short(&name));
-    (!is_built_in && can_load(&name)).then_some(name)
+    (is_own(project, &name) || !PRINTERS.contains(&short(&name))).then_some(name)
+}
+
+/// The enabled callbacks that are not built in. The setting may have stdout callbacks, which have no effect there.
+fn foreign_enabled(project: &Project) -> Vec<String> {
+    let mut names = project.shared.settings.list("CALLBACKS_ENABLED");
+    names.retain(|name| built_in(project, name).is_none() && !PRINTERS.contains(&short(name)));
+    names
+}
+
+/// The callbacks that the settings name, and that only ansible-core can run.
+pub(crate) fn configured_in_python(project: &Project) -> Vec<String> {
+    foreign_printer(project).into_iter().chain(foreign_enabled(project)).collect()
+}
+
+fn built_in(project: &Project, name: &str) -> Option<Box<dyn EventSink>> {
+    if is_own(project, name) {
+        return None;
+    }
+    callbacks::configured(name, project.look.columns, &project.shared.settings)
+}
+
+fn is_own(project: &Project, name: &str) -> bool {
+    project.shared.plugins.own.file("callback", name).is_some()
 }
 
 /// Whether a callback that is not built in can run. If not, this warns.
@@ -142,18 +168,10 @@ impl Readers {
     fn joined(self, project: &Project) -> Box<dyn FnMut(Event) + Send> {
         let Readers { printer, in_python, mut beside, is_terse } = self;
 
-        let mut enabled = Vec::new();
-        for name in project.shared.settings.list("CALLBACKS_ENABLED") {
-            let is_own = project.shared.plugins.own.file("callback", &name).is_some();
-            match callbacks::configured(&name, project.look.columns, &project.shared.settings)
-                .filter(|_| !is_own)
-            {
-                Some(reader) => beside.push(reader),
-                // The list may have stdout callbacks, which have no effect there.
-                None if !PRINTERS.contains(&short(&name)) && can_load(&name) => enabled.push(name),
-                None => {}
-            }
-        }
+        let names = project.shared.settings.list("CALLBACKS_ENABLED");
+        beside.extend(names.iter().filter_map(|name| built_in(project, name)));
+        let mut enabled = foreign_enabled(project);
+        enabled.retain(|name| can_load(name));
 
         let mut first: Box<dyn EventSink> =
             Box::new(PythonCallbacks::new(project.shared.clone(), printer, in_python, enabled));

@@ -15,7 +15,7 @@ use quorate_playbook::settings::Settings;
 use quorate_report::display;
 use quorate_value::{Dict, Value, dict, str_of, to_json};
 use quorate_vault::VaultSecrets;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -38,6 +38,8 @@ pub struct PythonSources {
     process: Mutex<Option<Bridge>>,
     /// The answers of vars plug-ins, by request.
     known: Mutex<HashMap<String, Vec<VarsSource>>>,
+    /// The plug-ins that have answered, each with its kind.
+    used: Mutex<BTreeSet<String>>,
 }
 
 impl PythonSources {
@@ -59,12 +61,22 @@ impl PythonSources {
             is_incomplete: AtomicBool::new(false),
             process: Mutex::default(),
             known: Mutex::default(),
+            used: Mutex::default(),
         }
     }
 
     /// Whether hosts are missing because an inventory plug-in was only loaded.
     pub fn is_incomplete(&self) -> bool {
         self.is_incomplete.load(Ordering::Relaxed)
+    }
+
+    /// The plug-ins that have run so far, such as `the vars plug-in own`.
+    pub fn used(&self) -> BTreeSet<String> {
+        self.used.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn note_use(&self, kind: &str, name: &str) {
+        self.used.lock().unwrap_or_else(PoisonError::into_inner).insert(format!("the {kind} plug-in {name}"));
     }
 
     /// Sends a request, and returns the answer. `what` names the plug-in for an error.
@@ -142,6 +154,9 @@ impl SourcePlugins for PythonSources {
         let answer = self.ask(&format!("the vars plug-in `{first}`"), request)?;
         let sources: Vec<VarsSource> = answer.as_list().unwrap_or_default().iter().map(vars_source).collect();
         known.insert(key, sources.clone());
+        for name in answer.as_list().unwrap_or_default().iter().filter_map(|entry| entry.get("name")) {
+            self.note_use("vars", &str_of(name));
+        }
         Ok(sources)
     }
 
@@ -158,7 +173,10 @@ impl SourcePlugins for PythonSources {
         let Some(first) = own.or_else(|| python().and(names.first())) else { return Ok(None) };
         let request = dict! {"do" => "inventory", "names" => texts(&names), "is_named" => name.is_some(), "source" => source};
         let groups = self.ask(&format!("the inventory plug-in `{first}`"), request)?.as_dict().cloned();
-        self.is_incomplete.fetch_or(groups.is_some() && !self.runs, Ordering::Relaxed);
+        if groups.is_some() {
+            self.is_incomplete.fetch_or(!self.runs, Ordering::Relaxed);
+            self.note_use("inventory", &names.join(" or "));
+        }
         Ok(groups)
     }
 }

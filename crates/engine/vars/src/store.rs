@@ -340,6 +340,11 @@ impl SharedVars {
         Ok(())
     }
 
+    /// Whether a plug-in in Python keeps the facts.
+    pub fn has_cache_plugin(&self) -> bool {
+        matches!(self.cache, Some(FactCache::Plugin(_)))
+    }
+
     /// Fails if the plug-in of the fact cache is not installed.
     pub fn check_cache(&self) -> Result<(), Diag> {
         let Some(FactCache::Plugin(plugin)) = &self.cache else { return Ok(()) };
