@@ -141,12 +141,8 @@ impl MemberFiles {
             }
             "tar" | "unzip" => named().chain(state.paths(".")).map(Access::WriteBelow).collect(),
             "find" => {
-                let mut actions =
-                    words.iter().skip_while(|word| !is_find_action(word)).map(|word| base(word));
-                let removes =
-                    actions.next() == Some("-delete") || matches!(actions.next(), Some("rm" | "mv"));
                 let found = self.printed(state, program, words).into_iter();
-                found.map(if removes { Access::Remove } else { Access::Write }).collect()
+                found.map(if find_removes(words) { Access::Remove } else { Access::Write }).collect()
             }
             // scripts get the data directory as an argument for many purposes, and their code is checked by itself
             "sh" | "bash" if words.first().is_some_and(|word| word == "-c") => {
@@ -261,6 +257,29 @@ impl MemberFiles {
             _ => false,
         }
     }
+}
+
+/// What a script deletes or moves away, whoever it belongs to. For `find`, these are the directories that it searches.
+pub(super) fn removed_paths(commands: &[SimpleCommand], chdir: Option<&str>) -> Vec<Pattern> {
+    let (mut state, mut removed) = (ShellState::in_directory(chdir), Vec::new());
+    for command in commands.iter().filter(|command| !command.is_text) {
+        state.apply(command);
+        let (program, words) = command.program();
+        let named = words.iter().map(String::as_str);
+        let operands: Vec<&str> = match program {
+            "rm" | "unlink" | "shred" => named.collect(),
+            "mv" => sources_and_target(program, words).0,
+            "find" if find_removes(words) => named.take_while(|word| !word.starts_with('-')).collect(),
+            _ => continue,
+        };
+        removed.extend(operands.into_iter().flat_map(|word| state.paths(word)));
+    }
+    removed
+}
+
+fn find_removes(words: &[String]) -> bool {
+    let mut actions = words.iter().skip_while(|word| !is_find_action(word)).map(|word| base(word));
+    actions.next() == Some("-delete") || matches!(actions.next(), Some("rm" | "mv"))
 }
 
 /// Whether a file has an ending such as `.yaml.bak`.

@@ -5,7 +5,7 @@
 //!
 //! Not here: the data and the manifest, which are always guarded ([`files`](super::files)).
 
-use crate::files::PATH_PARAMETERS;
+use crate::files::{PATH_PARAMETERS, removed_paths};
 use crate::recognise;
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_run::actions::ActionCall;
@@ -59,13 +59,15 @@ pub(crate) fn deleted_file(module: &str, args: &Dict) -> Option<String> {
         return PATH_PARAMETERS.iter().filter_map(|name| args.get(name)).map(str_of).find(is_of_etcd);
     }
 
-    let may_name_one = ["_raw_params", "cmd", "argv"].iter().filter_map(|name| args.get(name));
+    let may_name_one = ["_raw_params", "cmd", "argv", "chdir"].iter().filter_map(|name| args.get(name));
     if !recognise::runs_commands(module) || !may_name_one.map(str_of).any(|text| text.contains("etcd")) {
         return None;
     }
-    let commands = recognise::commands(args);
-    let deleting = commands.iter().filter(|it| matches!(it.program().0, "rm" | "mv" | "unlink" | "shred"));
-    deleting.flat_map(|it| it.program().1).find(|word| is_of_etcd(word)).cloned()
+    let chdir = args.get("chdir").map(str_of);
+    removed_paths(&recognise::commands(args), chdir.as_deref())
+        .iter()
+        .map(ToString::to_string)
+        .find(is_of_etcd)
 }
 
 #[cfg(test)]
@@ -84,6 +86,9 @@ mod tests {
             [file("/etc/etcd", "directory"), file("/tmp/etcd", "absent"), file("/etc/x", "absent")],
             [None, None, None]
         );
+        assert_eq!(shell("cd /etc/etcd && rm ca.crt").as_deref(), Some("/etc/etcd/ca.crt"));
+        assert_eq!(shell("find /etc/etcd -name '*.key' -delete").as_deref(), Some("/etc/etcd"));
+        assert_eq!([shell("find /etc/etcd -type f"), shell("mv /tmp/new /etc/etcd/etcd.conf")], [None, None]);
         assert_eq!([shell("cat /etc/etcd/etcd.conf"), shell("rm /tmp/etcd.tar")], [None, None]);
     }
 }
