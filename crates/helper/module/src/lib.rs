@@ -41,6 +41,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub trait Module: Sync {
     /// The module's name, parameters, rules and documentation.
     fn spec(&self) -> &'static Spec;
+
+    /// Whether it reads a file, changes a part of it, and writes it back. Such modules take turns, since the tasks that several
+    /// hosts delegate to one arrive at the same moment, and would undo each other's changes.
+    fn edits_a_file(&self) -> bool {
+        false
+    }
+
     /// Runs the module with checked arguments.
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure>;
 }
@@ -327,22 +334,7 @@ fn run_in_directory(
     run_job(job, provider, cancel)
 }
 
-/// The modules that read a file, change a part of it, and write it back. They take turns, since the tasks that several hosts
-/// delegate to one arrive at the same moment, and would undo each other's changes.
-const EDITORS: [&str; 12] = [
-    "authorized_key",
-    "blockinfile",
-    "cron",
-    "cronvar",
-    "htpasswd",
-    "ini_file",
-    "known_hosts",
-    "lineinfile",
-    "pam_limits",
-    "replace",
-    "sysctl",
-    "xml",
-];
+/// Held by the module that [edits a file](Module::edits_a_file).
 static EDITING: Mutex<()> = Mutex::new(());
 
 fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dict {
@@ -390,8 +382,7 @@ fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dic
             "msg" => format!("remote module ({}) does not support check mode", job.module),
         }
     } else {
-        let _turn =
-            EDITORS.contains(&spec.name).then(|| EDITING.lock().unwrap_or_else(PoisonError::into_inner));
+        let _turn = module.edits_a_file().then(|| EDITING.lock().unwrap_or_else(PoisonError::into_inner));
         let ctx = Ctx {
             check: job.check,
             diff: job.diff,

@@ -51,6 +51,10 @@ impl Module for AuthorizedKey {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let name = args.text("user");
         let user = match users::by_name(name) {

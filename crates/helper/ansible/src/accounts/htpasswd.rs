@@ -37,6 +37,10 @@ impl Module for Htpasswd {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let (path, name) = (args.text("path"), args.text("name"));
         let present = args.text("state") == "present";

@@ -35,6 +35,10 @@ impl Module for KnownHosts {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let host = args.text("name").to_lowercase();
         let key = args.str("key").map(str::trim).filter(|key| !key.is_empty());

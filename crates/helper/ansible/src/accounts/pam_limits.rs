@@ -58,6 +58,10 @@ impl Module for PamLimits {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         if args.bool("use_max") && args.bool("use_min") {
             return Err(Failure::new("Cannot use use_min and use_max at the same time."));

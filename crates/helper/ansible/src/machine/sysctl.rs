@@ -38,6 +38,10 @@ impl Module for Sysctl {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let name = args.text("name").trim();
         if name.is_empty() {

@@ -57,6 +57,10 @@ impl Module for Cron {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let present = args.text("state") == "present";
         let name = args.text("name");

@@ -36,6 +36,10 @@ impl Module for Cronvar {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let name = args.text("name");
         let wanted = match (args.text("state"), args.str("value")) {

@@ -56,6 +56,10 @@ impl Module for LineInFile {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("path");
         edit::no_directory(path)?;

@@ -85,6 +85,10 @@ impl Module for Xml {
         &SPEC
     }
 
+    fn edits_a_file(&self) -> bool {
+        true
+    }
+
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.str("path");
         let source = match path {
