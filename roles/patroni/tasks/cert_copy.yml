@@ -8,6 +8,7 @@
     timeout: "{{ etcd_client_timeout | default(60) }}"
   vars:
     pg_tls_texts: "{{ pg_issued }}"
+    pg_patroni_text: null
   any_errors_fatal: true
   when:
     - etcd_cert | default('') in ['', 'renew'] and etcd_move_begun is not defined and pg_etcd_enabling is not defined

@@ -27,6 +27,7 @@
     restart: "{{ ansible_run_tags | intersect(['all', 'pg_vip', 'pg_vip_launch']) != [] and 'pg_vip_launch' not in ansible_skip_tags }}"
   vars:
     pg_vip_text: "{{ lookup('ansible.builtin.template', 'vip-manager.yml.j2') }}"
+    pg_vip_unit_text: null
   register: pg_vip_rolled
   any_errors_fatal: true
   when: inventory_hostname == pg_with_address | first

@@ -11,6 +11,7 @@
     "on": "{{ pg_with_address }}"
   vars:
     pg_vip_unit_text: "{{ lookup('ansible.builtin.template', 'vip-manager.service.j2') }}"
+    pg_vip_text: null
   any_errors_fatal: true
   when: inventory_hostname == pg_with_address | first | default('')
 

@@ -6,6 +6,7 @@
 pub mod actions;
 mod extension;
 mod grace;
+mod inputs;
 pub mod plan;
 mod supervisor;
 

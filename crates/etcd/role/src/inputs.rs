@@ -1,4 +1,4 @@
-//! The border between the roles and this crate: each variable that a computation reads, declared once.
+//! The border between the roles and Rust: each variable that a computation or an action reads from them, declared once.
 //!
 //! **Invariant:** no check passes because an input is missing. A variable of the role that is missing fails the task. The
 //! result of a task is missing until that task has run, so a check that needs it refuses ([`crate::vars::Vars::lacks`]).
@@ -76,6 +76,14 @@ pub fn input(name: &str) -> Option<&'static Input> {
     static BY_NAME: LazyLock<HashMap<&str, &Input>> =
         LazyLock::new(|| INPUTS.iter().map(|input| (input.name, input)).collect());
     BY_NAME.get(name).copied()
+}
+
+/// The sentence for an input that is not defined.
+#[must_use]
+pub fn missing(name: &str) -> String {
+    let setter =
+        input(name).map(|input| format!(", which {} has to set,", input.setter())).unwrap_or_default();
+    format!("the variable {name}{setter} is not defined. `quorate check` finds such edits of the roles")
 }
 
 impl Input {

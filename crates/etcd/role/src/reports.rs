@@ -1,6 +1,7 @@
 //! The results of earlier tasks, as far as the computations need them. A task that has not run has an empty result.
 
-use crate::vars::{Result, Vars, missing, typed};
+use crate::inputs::missing;
+use crate::vars::{Result, Vars, typed};
 use base64::Engine as _;
 use quorate_planner::reports::{ClusterView, LiveView, MemberView};
 use serde::Deserialize;

@@ -1,6 +1,6 @@
 //! Reads variables with their types, as [`crate::inputs`] declares them.
 
-use crate::inputs::{IfMissing, input};
+use crate::inputs::{IfMissing, input, missing};
 use quorate_planner::Runtime;
 use quorate_value::{Value, str_of};
 use serde::de::DeserializeOwned;
@@ -125,12 +125,6 @@ impl Vars<'_> {
     pub(crate) fn is_unit(&self) -> Result<bool> {
         Ok(self.runtime()? == Runtime::Systemd)
     }
-}
-
-pub(crate) fn missing(name: &str) -> String {
-    let setter =
-        input(name).map(|input| format!(", which {} has to set,", input.setter())).unwrap_or_default();
-    format!("the variable {name}{setter} is not defined. `quorate check` finds such edits of the roles")
 }
 
 pub(crate) fn text(value: &Value) -> String {

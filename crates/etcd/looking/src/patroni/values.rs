@@ -95,11 +95,16 @@ fn primaries(cluster: &[&Dict]) -> Option<String> {
     ))
 }
 
-/// Otherwise the lock could expire while the primary still tries to refresh it, and there could be two primaries for a moment.
+/// The lowest `ttl` for a `loop_wait` and a `retry_timeout`. Below it, the lock could expire while the primary still tries to
+/// refresh it, and there could be two primaries for a moment.
+pub fn least_ttl(cycle: i64, retry: i64) -> i64 {
+    cycle.saturating_add(retry.saturating_mul(2))
+}
+
 fn timeouts(own: &Dict) -> Option<String> {
-    let number = |name| text(own, name)?.parse::<f64>().ok().map(f64::trunc);
+    let number = |name| text(own, name)?.parse::<f64>().ok().map(|seconds| seconds as i64);
     let (cycle, retry, ttl) = (number("pg_loop_wait")?, number("pg_retry_timeout")?, number("pg_ttl")?);
-    (cycle + 2.0 * retry > ttl).then(|| {
+    (least_ttl(cycle, retry) > ttl).then(|| {
         format!(
             "pg_loop_wait {cycle} + 2 × pg_retry_timeout {retry} is more than pg_ttl {ttl}: increase pg_ttl"
         )

@@ -23,6 +23,7 @@ mod roll;
 mod timeouts;
 mod verify;
 
+use crate::inputs::require;
 use futures::future::join_all;
 use quorate_guard::Guard;
 use quorate_looking::context::arguments::checked;
@@ -51,7 +52,11 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
     // these need no etcd cluster
     let args = checked(call)?;
     match args.text("state") {
-        "examined" => return Box::pin(examine::examined(call, &args)).await,
+        "examined" => {
+            require(call.scope, &["pg_dialled", "pg_name"])?;
+            return Box::pin(examine::examined(call, &args)).await;
+        }
+        "configured" => require(call.scope, &change::Program::named(args.text("program")).inputs())?,
         "verified" => return Box::pin(verify::verified(call, &args)).await,
         "explained" => {
             let errors = verify::last_errors(&EtcdContext::of(call), call.host, args.text("program")).await;

@@ -7,6 +7,7 @@ mod details;
 
 use super::preparation::{Preparation, Situation};
 use super::{cluster_steps, removal, removed_host, request, restore};
+use crate::inputs::require;
 use details::add_details;
 use quorate_etcd::{MemberId, Observation, SeenMember};
 use quorate_guard::Guard;
@@ -143,6 +144,7 @@ impl Progress {
     ) -> Result<Answer, TaskFailure> {
         self.watchers.abort_all();
         let context = EtcdContext::of(session.call);
+        self.require_releases(&context)?;
         let mut inventory = inventory::of(&context, &session.cluster);
         for host in &mut inventory.hosts {
             host.outside_run = !on.contains(&host.name);
@@ -195,6 +197,15 @@ impl Progress {
         add_details(&mut answer.shared, &step, session, &inventory, self);
         answer.assign(&step, &inventory, on);
         Ok(answer)
+    }
+
+    /// Fails if the last step should have recorded the releases of its hosts, and has not. The planner checks them.
+    fn require_releases(&self, context: &EtcdContext) -> Result<(), TaskFailure> {
+        let Some((_, Ok(last))) = &self.last else { return Ok(()) };
+        if last.file != Step::CheckUpgrade(Vec::new()).name() {
+            return Ok(());
+        }
+        last.hosts.iter().try_for_each(|host| require(&context.scope(host), &["etcd_installed_release"]))
     }
 
     fn is_untouched(&self) -> bool {

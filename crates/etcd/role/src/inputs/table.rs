@@ -1,4 +1,4 @@
-//! The declarations. Tests compare them with the names in this crate's code, and with the shipped roles.
+//! The declarations. Tests compare them with the names in the code, and with the shipped roles.
 
 use super::IfMissing::{Fails, IsEmpty, Refuses};
 use super::Kind::{self, Flag, Mapping, Number, ResultOf, Text, Texts};
@@ -6,7 +6,7 @@ use super::{Input, Source};
 
 type Str = &'static str;
 
-/// Each variable that a computation reads.
+/// Each variable that a computation reads, and each one that the roles set for an action.
 #[rustfmt::skip]
 pub static INPUTS: &[Input] = &[
     // The engine sets these.
@@ -207,6 +207,27 @@ pub static INPUTS: &[Input] = &[
     newer("etcd_checks_release", Text, "etcd/tasks/steps/upgrade/restart.yml", "The release that reads the configuration, if it is not the running one."),
     newer("etcd_admins_seen", ResultOf("command"), "etcd/tasks/admins.yml", "Who has written etcdctl's files on each admin host."),
 
+    // Actions read these, and no computation.
+    of_task("etcd_at", Mapping, "etcd_move/tasks/main.yml", "The URLs at which a member answers while it moves to others."),
+    of_task("etcd_ca_now", ResultOf("x509_certificate_info"), "etcd_cert/tasks/main.yml", "The present CA. Only an expired one is replaced although that locks clients out."),
+    of_task("etcd_cert_stages", ResultOf("etcd_plan"), "etcd_cert/tasks/main.yml", "Whether a new CA comes in stages. Without it, no client may be locked out."),
+    of_task("etcd_gone_kept", Text, "etcd_sync/tasks/purge.yml", "Why the host of a removed member is not purged. Without it, the next run looks at that host again."),
+    checked("etcd_installed_release", Text, "etcd/tasks/steps/upgrade/check.yml", "The release of the program on the host's disk."),
+    of_task("etcd_moved", ResultOf("etcd_volume"), "etcd/tasks/purge.yml", "Whether a purge has moved data aside, for the last line of the run."),
+    of_task("etcd_newest", Text, "etcd/tasks/steps/upgrade/check.yml", "The newest release that the host can get."),
+    of_task("pg_speaker", Text, "patroni/vars/main.yml", "The host that runs the tasks which run once for each PostgreSQL cluster."),
+    computed_in("pg_dialled", Text, "patroni/vars/main.yml", "The address or name at which others reach the instance."),
+    computed_in("pg_etcd_managed", Flag, "patroni/vars/main.yml", "The playbooks create Patroni's user in etcd."),
+    computed_in("pg_name", Text, "patroni/vars/main.yml", "Patroni's name for the instance."),
+    newer("etcd_keeps_patroni", Flag, "etcd/tasks/converge.yml", "A restore keeps Patroni's present settings. Without it, the preview warns."),
+    newer("pg_launches", Flag, "patroni/tasks/main.yml", "The run starts a stopped Patroni."),
+    file_text("pg_ca_text", "patroni/vars/main.yml", "The CA that Patroni gets; empty if it keeps its own."),
+    file_text("pg_certificate_text", "patroni/vars/main.yml", "The same for its certificate."),
+    file_text("pg_key_text", "patroni/vars/main.yml", "The same for its key."),
+    file_text("pg_patroni_text", "patroni/tasks/conf.yml", "Patroni's configuration as the run would write it."),
+    file_text("pg_vip_text", "vip_manager/tasks/conf.yml", "vip-manager's configuration as the run would write it."),
+    file_text("pg_vip_unit_text", "vip_manager/tasks/install.yml", "vip-manager's unit as the run would write it."),
+
     // Only copies of earlier releases set these.
     former("etcd_leads", Flag, "The member is the leader."),
     former("etcd_pod_data", ResultOf("command"), "Whether a pod has its member's log."),
@@ -227,7 +248,15 @@ const fn optional(name: Str, kind: Kind) -> Input {
 }
 
 const fn computed(name: Str, kind: Kind, meaning: Str) -> Input {
-    Input { name, kind, source: Source::File("etcd/vars/main.yml"), if_missing: Fails, meaning }
+    computed_in(name, kind, "etcd/vars/main.yml", meaning)
+}
+
+const fn computed_in(name: Str, kind: Kind, file: Str, meaning: Str) -> Input {
+    Input { name, kind, source: Source::File(file), if_missing: Fails, meaning }
+}
+
+const fn file_text(name: Str, file: Str, meaning: Str) -> Input {
+    Input { if_missing: Fails, ..newer(name, Text, file, meaning) }
 }
 
 const fn checked(name: Str, kind: Kind, file: Str, meaning: Str) -> Input {

@@ -34,12 +34,35 @@ fn words_after(text: &str, beginning: &str, also: char) -> BTreeSet<String> {
     text.match_indices(beginning).map(word).collect()
 }
 
+fn is_code(path: &Path) -> bool {
+    !path.ends_with("inputs") && !path.to_string_lossy().trim_end_matches(".rs").ends_with("tests")
+}
+
+/// The names in the code of actions that the roles set, and that are no variable of the inventory and no action.
+fn read_by_actions() -> BTreeSet<String> {
+    let folders =
+        ["crates/etcd/guard/src", "crates/etcd/looking/src", "crates/etcd/operations/src", "src/cli/play"];
+    let code = folders.map(|folder| text_below(&root().join(folder), &is_code)).concat();
+    let is_specification = |path: &Path| path.ends_with("argument_specs.yml");
+    let roles = text_below(&root().join("roles"), &|path| !is_specification(path));
+    let specifications = text_below(&root().join("roles"), &|path| path.is_dir() || is_specification(path));
+
+    let quoted = ["\"etcd_", "\"pg_"].into_iter().flat_map(|beginning| words_after(&code, beginning, '_'));
+    let names = quoted.filter(|word| code.contains(&format!("{word}\""))).map(|word| word[1..].to_owned());
+    let is_action = |name: &str| roles.contains(&format!(" {name}:\n")) && input(name).is_none();
+    // the first is also the user's, and the second is a tag of Pigsty
+    let others = ["etcd_allow_degraded", "pg_conf"];
+    names
+        .filter(|name| is_set_in(&roles, name) && !is_set_in(&specifications, name))
+        .filter(|name| !is_action(name) && !others.contains(&name.as_str()))
+        .collect()
+}
+
 #[test]
 fn code_reads_exactly_the_declared_inputs() {
-    let is_code = |path: &Path| !["tests", "tests.rs", "inputs"].iter().any(|name| path.ends_with(name));
     let code = text_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &is_code);
 
-    let mut read = BTreeSet::new();
+    let mut read = read_by_actions();
     for beginning in ["\"etcd_", "\"pg_", "\"pki_", "\"ansible_", "\"group_", "\"inventory_"] {
         let is_whole =
             |word: &String| code.contains(&format!("{word}\"")) || code.contains(&format!("{word}.members"));

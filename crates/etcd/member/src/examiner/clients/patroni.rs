@@ -160,9 +160,8 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
 
 /// Only the names of its open files are read, since opening a watchdog would arm it.
 fn has_watchdog(main: Process) -> Option<bool> {
-    let links = entries(format!("/proc/{}/fd", main.0));
-    let files: Vec<PathBuf> = links.iter().filter_map(|link| link.read_link().ok()).collect();
-    (!files.is_empty()).then(|| files.iter().any(|file| file.to_string_lossy().starts_with("/dev/watchdog")))
+    let files = main.open_files();
+    (!files.is_empty()).then(|| files.iter().any(|(_, file)| file.starts_with("/dev/watchdog")))
 }
 
 fn data_directory(config: &str) -> Option<String> {

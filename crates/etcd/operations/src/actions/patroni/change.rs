@@ -29,6 +29,19 @@ pub(super) enum Program {
 }
 
 impl Program {
+    pub(super) fn named(name: &str) -> Self {
+        if name == "patroni" { Self::Patroni } else { Self::VipManager }
+    }
+
+    /// The variables that a task for it needs. Without its text, a file would be written with no check and no way back.
+    pub(super) fn inputs(self) -> Vec<&'static str> {
+        let mut names: Vec<&str> = self.files().iter().map(|file| file.variable()).collect();
+        if self == Self::Patroni {
+            names.push("pg_etcd_managed");
+        }
+        names
+    }
+
     fn files(self) -> &'static [File] {
         match self {
             Self::Patroni => &[File::Ca, File::Key, File::Certificate, File::Patroni],
@@ -220,7 +233,8 @@ impl Work<'_> {
         let path = file.path();
         let value = quorate_vars::specified::read(&self.context.scope(host), file.variable())
             .map_err(|error| TaskFailure::action(format!("cannot render {path} for {host}: {error}")))?;
-        let Some(text) = value.map(|it| Zeroizing::new(str_of(&it))) else { return Ok(None) };
+        let Some(value) = value.filter(|it| !it.is_null()) else { return Ok(None) };
+        let text = Zeroizing::new(str_of(&value));
 
         // a plan issues no certificate
         if file.is_tls() && text.is_empty() {

@@ -37,7 +37,7 @@ impl File {
         }
     }
 
-    /// The variable of the task that has the text of the file. A task without it leaves the file alone.
+    /// The variable of the task that has the text of the file. If it is null, the task leaves the file alone.
     pub(super) fn variable(self) -> &'static str {
         match self {
             Self::Ca => "pg_ca_text",

@@ -66,7 +66,7 @@ impl Work<'_> {
     /// `state: configured`.
     pub(super) async fn roll(&mut self) -> Result<Dict, TaskFailure> {
         let args = &self.store.session.args;
-        let program = if args.text("program") == "patroni" { Program::Patroni } else { Program::VipManager };
+        let program = Program::named(args.text("program"));
         let (on, hosts) = (args.strings("on"), args.strings("hosts"));
 
         let own = Machine::all(&self.context, &on, &on, &[]).await?;

@@ -11,6 +11,7 @@ use super::change::Change;
 use super::files::{File, Texts};
 use super::machine::{Machine, Settings};
 use super::verify::{self, Fault, INTERVAL};
+use quorate_looking::patroni::values::least_ttl;
 use quorate_looking::session::message;
 use std::time::{Duration, Instant};
 
@@ -67,7 +68,7 @@ pub(super) fn find(machines: &[Machine], changes: &[Change]) -> Result<Vec<Timeo
     }
 
     let [ttl, cycle, retry] = after;
-    if !all.is_empty() && cycle.saturating_add(retry.saturating_mul(2)) > ttl {
+    if !all.is_empty() && least_ttl(cycle, retry) > ttl {
         return Err(format!(
             "with the cluster's other settings in etcd, loop_wait {cycle} + 2 × retry_timeout {retry} would be more than ttl \
              {ttl}. Give pg_ttl a greater value, or change the others with `patronictl edit-config`"

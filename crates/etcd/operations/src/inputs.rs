@@ -1,0 +1,14 @@
+//! Keeps an action from working without a variable that the roles have to set for it.
+//!
+//! Not here: the declarations of these variables ([`quorate_role::inputs`]).
+
+use quorate_run::task::TaskFailure;
+use quorate_vars::TaskScope;
+
+/// Fails if an edited copy of the roles has left one of them undefined.
+pub(crate) fn require(scope: &TaskScope, names: &[&str]) -> Result<(), TaskFailure> {
+    match names.iter().find(|name| scope.lookup(name).is_none()) {
+        Some(name) => Err(TaskFailure::action(quorate_role::inputs::missing(name))),
+        None => Ok(()),
+    }
+}
