@@ -20,6 +20,7 @@ mod fnmatch;
 pub mod ini;
 mod json;
 mod keyed;
+pub mod kv;
 pub mod literal;
 pub mod pattern;
 mod python;

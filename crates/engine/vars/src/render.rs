@@ -435,8 +435,15 @@ pub fn with_lookup(scope: &TaskScope, name: &str, terms: &Value) -> Result<Vec<V
     } else {
         value(scope, terms)?
     };
+    let takes_keys = matches!(
+        quorate_playbook::playbook::short_name(name),
+        "items" | "nested" | "together" | "vars" | "varnames" | "env"
+    );
     let terms = match rendered {
         Value::List(items) => items.to_vec(),
+        Value::Dict(entries) if takes_keys && scope.meets(Change::MappingTerms, scope.task_span()) => {
+            entries.keys().map(quorate_value::Key::to_value).collect()
+        }
         other => vec![other],
     };
     // only in a loop, `first_found` also searches in `files/`, `templates/` and similar folders

@@ -3,7 +3,6 @@
 pub mod actions;
 mod collections;
 pub mod elsewhere;
-pub mod kv;
 pub mod load;
 pub mod model;
 mod values;
@@ -14,4 +13,5 @@ pub use load::{
     is_one_template, is_reserved, play_keys, short_name, similar_files, task_keys, yaml_diag,
 };
 pub use model::*;
+pub use quorate_value::kv;
 pub use values::{number, span_of};

@@ -156,6 +156,9 @@ changes! {
     SingleTerms Some(18), None,
         "a text, a number or null among the lists of `with_nested` and `with_together` is one element",
         "a text is the list of its letters, and the others are errors";
+    MappingTerms Some(18), None,
+        "a mapping after `with_items`, `with_nested`, `with_together`, `with_vars`, `with_varnames` or `with_env` stands for its keys",
+        "it is one element";
     NullPassesFilters Some(18), None,
         "the filters `bool` and `from_yaml_all` return null for null, except in 2.16.20",
         "they return false and an empty list";

@@ -8,6 +8,7 @@ use crate::ops;
 use crate::python_regex::{self, PatternFlags};
 use crate::random::Random;
 use crate::rt::{Map, V};
+use quorate_value::kv::parse_kv;
 use quorate_value::{FileId, Key, Span, Str, str_repr};
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -399,11 +400,9 @@ fn sequence(vm: &Vm, terms: &[V], options: &Options) -> Result<Vec<V>> {
                 wanted.set(vm, name, &V::str(part))?;
             }
         } else {
-            for part in text.split_whitespace() {
-                let Some((name, value)) = part.split_once('=') else {
-                    return Err(Error::runtime("unrecognized arguments to with_sequence: ['_raw_params']"));
-                };
-                wanted.set(vm, name, &V::str(value))?;
+            let pairs = parse_kv(&text, false).map_err(|error| Error::runtime(error.to_string()))?;
+            for (name, value) in &pairs {
+                wanted.set(vm, &name.json_text(), &V::from_finished(value))?;
             }
         }
         out.extend(wanted.numbers(vm)?);
@@ -420,9 +419,14 @@ impl Sequence {
         if !matches!(name, "start" | "end" | "count" | "stride") {
             return Err(Error::runtime(format!("unrecognized arguments to with_sequence: ['{name}']")));
         }
+        let whole = |number: f64| (number.fract() == 0.0).then_some(number as i64);
         let number = match value {
             V::Int(number) => Some(*number),
-            V::Str(text) => parse_int(text, 10).and_then(|number| i64::try_from(number).ok()),
+            V::Float(number) => whole(*number),
+            V::Str(text) => match parse_int(text, 10) {
+                Some(number) => i64::try_from(number).ok(),
+                None => text.trim().parse().ok().and_then(whole),
+            },
             _ => None,
         };
         let Some(number) = number else {

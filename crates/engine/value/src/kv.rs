@@ -1,9 +1,9 @@
 //! Parses the `k=v` form of task arguments, and the free form of `command` and similar modules.
 //!
-//! In: the text after `module:`. Out: words, split by Ansible's rules (quotes and Jinja blocks keep a word together),
+//! In: the text after `module:` or `with_sequence:`. Out: words, split by Ansible's rules (quotes and Jinja blocks keep a word together),
 //! then pairs. Rules: "Playbook keywords", `args`, and the documented `_raw_params` of free-form modules.
 
-use quorate_value::{Dict, Str, Value};
+use crate::{Dict, Str, Value};
 
 /// Why a text cannot be split.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -266,21 +266,18 @@ mod tests {
     #[test]
     fn pairs_are_parsed() {
         let kv = |text: &str, raw| parse_kv(&Str::new(text), raw).unwrap();
-        assert_eq!(
-            kv("path=/a state=absent", false),
-            quorate_value::dict! {"path" => "/a", "state" => "absent"}
-        );
-        assert_eq!(kv("msg=\"a b\"", false), quorate_value::dict! {"msg" => "a b"});
-        assert_eq!(kv("msg='a\\nb'", false), quorate_value::dict! {"msg" => "a\nb"});
-        assert_eq!(kv("x={{ a == b }}", false), quorate_value::dict! {"x" => "{{ a == b }}"});
+        assert_eq!(kv("path=/a state=absent", false), crate::dict! {"path" => "/a", "state" => "absent"});
+        assert_eq!(kv("msg=\"a b\"", false), crate::dict! {"msg" => "a b"});
+        assert_eq!(kv("msg='a\\nb'", false), crate::dict! {"msg" => "a\nb"});
+        assert_eq!(kv("x={{ a == b }}", false), crate::dict! {"x" => "{{ a == b }}"});
         assert_eq!(
             kv("echo a=b chdir=/tmp", true),
-            quorate_value::dict! {"chdir" => "/tmp", "_raw_params" => "echo a=b"}
+            crate::dict! {"chdir" => "/tmp", "_raw_params" => "echo a=b"}
         );
-        assert_eq!(kv("echo 'a b'  c", true), quorate_value::dict! {"_raw_params" => "echo 'a b'  c"});
+        assert_eq!(kv("echo 'a b'  c", true), crate::dict! {"_raw_params" => "echo 'a b'  c"});
         assert_eq!(
             kv("echo a \\\n\"b\nc\" | cat\nd\n", true),
-            quorate_value::dict! {"_raw_params" => "echo a \"b\nc\" | cat\nd\n"}
+            crate::dict! {"_raw_params" => "echo a \"b\nc\" | cat\nd\n"}
         );
         // Folded scripts.
         for (text, script) in [
@@ -295,7 +292,7 @@ mod tests {
         ] {
             assert_eq!(kv(text, true).get("_raw_params"), Some(&Value::from(script)), "{text}");
         }
-        assert_eq!(kv("regexp=\"\\bx\"", false), quorate_value::dict! {"regexp" => "\u{8}x"});
+        assert_eq!(kv("regexp=\"\\bx\"", false), crate::dict! {"regexp" => "\u{8}x"});
         assert_eq!(kv("", true), Dict::new());
     }
 }
