@@ -14,8 +14,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 /// Each kind, its folder beside a playbook or in a role, and the setting with more folders.
-const KINDS: [(&str, &str, &str); 10] = [
+const KINDS: [(&str, &str, &str); 11] = [
     ("module", "library", "DEFAULT_MODULE_PATH"),
+    ("module_utils", "module_utils", "DEFAULT_MODULE_UTILS_PATH"),
     ("action", "action_plugins", "DEFAULT_ACTION_PLUGIN_PATH"),
     ("callback", "callback_plugins", "DEFAULT_CALLBACK_PLUGIN_PATH"),
     ("connection", "connection_plugins", "DEFAULT_CONNECTION_PLUGIN_PATH"),
@@ -94,7 +95,8 @@ impl OwnPlugins {
         }
         let mut files = BTreeMap::new();
         collect(kind, &path, 0, &mut files);
-        if files.is_empty() {
+        // libraries of modules may all be in packages
+        if files.is_empty() && kind != "module_utils" {
             return false;
         }
         if matches!(kind, "filter" | "test" | "lookup") {
@@ -123,6 +125,14 @@ impl OwnPlugins {
     pub fn all(&self, kind: &str) -> Vec<(String, PathBuf)> {
         let folders = self.folders();
         folders.iter().filter(|folder| folder.kind == kind).flat_map(|folder| folder.files.clone()).collect()
+    }
+
+    /// The folders of a kind, in the order in which they are searched.
+    pub fn folders_of(&self, kind: &str) -> Vec<PathBuf> {
+        let folders = self.folders();
+        let mut found: Vec<&Folder> = folders.iter().filter(|folder| folder.kind == kind).collect();
+        found.sort_by_key(|folder| folder.is_configured);
+        found.into_iter().map(|folder| folder.path.clone()).collect()
     }
 
     /// Whether there is a plug-in of this kind.

@@ -73,10 +73,9 @@ async fn pack(
         failure
     };
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
-    // `module_utils/` of the playbook, and beside the folder that contains the module
-    let mut beside: Vec<PathBuf> = vec![call.run.shared.options.playbook_dir.join("module_utils")];
+    // `module_utils/` of the playbooks, the roles and the settings, and beside the folder that contains the module
+    let mut beside = call.run.shared.plugins.own.folders_of("module_utils");
     beside.extend(absolute.parent().and_then(Path::parent).map(|dir| dir.join("module_utils")));
-    beside.extend(call.run.shared.settings.paths("DEFAULT_MODULE_UTILS_PATH"));
     let beside = beside.iter().filter(|dir| dir.is_dir()).map(|dir| Value::from(dir.display().to_string()));
     let request = dict! {
         "name" => name, "path" => file.map(|_| absolute.display().to_string()).unwrap_or_default(), "mark" => "the arguments of the task",

@@ -532,10 +532,7 @@ fn own_module(call: &ActionCall<'_>, name: &str) -> Option<std::path::PathBuf> {
         return own.file("module", name.rsplit('.').next()?);
     }
     let OwnAction::Module(file) = own.action(&call.step.task.action.written)? else { return None };
-    // several roles may have a module with this name
-    let of_role = call.step.context.role.as_ref().zip(file.file_name());
-    let of_role = of_role.map(|(role, name)| role.role.path.join("library").join(name));
-    of_role.filter(|path| path.is_file()).or(Some(file))
+    Some(file)
 }
 
 /// Prepares a module file for the helper: arguments and content. Modules that use Ansible's libraries are packed by

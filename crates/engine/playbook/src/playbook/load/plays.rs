@@ -193,7 +193,10 @@ impl Loader {
         let here = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
         for entry in here.read_dir().into_iter().flatten().flatten() {
             let name = entry.file_name();
-            if name.to_str().is_some_and(|name| name == "library" || name.ends_with("_plugins")) {
+            if name
+                .to_str()
+                .is_some_and(|name| matches!(name, "library" | "module_utils") || name.ends_with("_plugins"))
+            {
                 self.env.add_library(&dir.join(name));
             }
         }
