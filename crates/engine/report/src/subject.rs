@@ -21,11 +21,12 @@ pub(crate) enum Subject {
 impl Subject {
     /// Those of a task, or of the items of its loop that have changed something.
     pub(crate) fn all(step: &Step, outcome: &ReportedResult) -> Vec<Self> {
-        if let Some(restarted) = restarted(outcome) {
-            let service = |it: &Dict| {
-                Some(Self::Service { name: text(it, "service")?, state: Some("restarted".to_owned()) })
+        if let Some(changes) = on_other_hosts(outcome) {
+            let subject = |it: &Dict| match text(it, "service") {
+                Some(name) => Some(Self::Service { name, state: Some("restarted".to_owned()) }),
+                None => text(it, "path").map(Self::File),
             };
-            return restarted.filter_map(service).collect();
+            return changes.filter_map(subject).collect();
         }
         let Some(items) = outcome.result.get("results").and_then(Value::as_list) else {
             return Self::of(step, &outcome.result).into_iter().collect();
@@ -67,15 +68,16 @@ impl Subject {
 
 /// The hosts on which a task has changed something.
 pub(crate) fn hosts(outcome: &ReportedResult) -> Vec<String> {
-    match restarted(outcome) {
-        Some(restarted) => restarted.filter_map(|it| text(it, "host")).collect(),
+    match on_other_hosts(outcome) {
+        Some(changes) => changes.filter_map(|it| text(it, "host")).collect(),
         None => vec![outcome.delegate.clone().unwrap_or_else(|| outcome.host.to_string())],
     }
 }
 
-/// A task that restarts services on other hosts lists them in `restarted`, each with `service` and `host`.
-fn restarted(outcome: &ReportedResult) -> Option<impl Iterator<Item = &Dict>> {
-    let all = outcome.result.get("restarted")?.as_list()?;
+/// A task that restarts services on other hosts lists them in `restarted`, each with `service` and `host`. One that
+/// writes files there lists them in `written`, each with `path` and `host`.
+fn on_other_hosts(outcome: &ReportedResult) -> Option<impl Iterator<Item = &Dict>> {
+    let all = outcome.result.get("restarted").or_else(|| outcome.result.get("written"))?.as_list()?;
     all.first()?.get("host")?;
     Some(all.iter().filter_map(Value::as_dict))
 }

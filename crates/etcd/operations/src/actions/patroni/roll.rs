@@ -89,18 +89,19 @@ impl Work<'_> {
         };
         self.check_passwords(&machines, &changes, &roll.before).await?;
 
-        let mut differences = Vec::new();
+        let (mut differences, mut written) = (Vec::new(), Vec::new());
         for change in &changes {
             for (file, former, wanted) in change.steps() {
                 self.changes.push(format!("change {} on {}", file.path(), change.host));
                 differences.push(file.difference(&change.host, &former, &wanted));
+                written.push(Value::from(dict! {"path" => file.path(), "host" => change.host.as_str()}));
             }
         }
 
         self.changes.extend(roll.timeouts.iter().map(Timeout::describe));
 
         // in a plan, the role's next task shows the differences
-        let mut result = dict! {"changed" => true};
+        let mut result = dict! {"changed" => true, "written" => Value::list(written)};
         if !self.call.check {
             Box::pin(self.carry_out(&roll, &changes)).await?;
             if self.call.diff {
