@@ -40,6 +40,7 @@ class Fault:
     is_quiet: bool = False  # all members may still take writes
     needs_measuring: bool = False  # status and etcd-check.yml may miss it
     is_gone: str = ""  # for a quiet one: a script that succeeds on the hosts that it has hit, once it is cured
+    cure_sets: str = ""  # NAME=VALUE of the unit that its cure may set
     strikes_at_restart: bool = False
     destroys_data: bool = False
     destroys_store: bool = False  # only a log that was never cut still has the data
@@ -482,7 +483,7 @@ def not_advertised(site: Site, hosts: list[str]) -> Act | None:
     return Act("set advertise-client-urls", advertise) if site.world.origin == "script" else None
 
 
-@fault(1, needs=lambda world: world.origin == "package", spreads=False)
+@fault(1, needs=lambda world: world.origin == "package", spreads=False, cure_sets="TimeoutStartUSec=infinity")
 def start_times_out(site: Site, hosts: list[str]) -> None:
     """As for a store that takes minutes to load."""
     path = f"/etc/systemd/system/{site.layout.unit}.service.d/timeout.conf"

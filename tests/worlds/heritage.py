@@ -19,6 +19,8 @@ SNAPSHOT = r".*Z\.db(\.gz)?(\.age|\.vault)?"
 JOURNAL = r".*\.(run|decisions)"
 # Nothing can bring these back.
 SECRET = r".*/(ca\.key|secrets/[^/]+|keys\.vault)"
+# The commands that ask for another key of the CA.
+NEW_CA = r"renew .*--ca\b|etcd_cert=ca(_issue|_drop)?\b"
 # A command may write them anew, but must not drop them.
 NOTE = r".*/identity/.*\.json|.*Z\.db.*\.json"
 # On hosts: the copies of files that Quorate has edited, the members' own snapshots, and what a member remembers.
@@ -64,7 +66,7 @@ def lost_records(command: str, before: Records, after: Records) -> Iterator[str]
         if new and new.content == old.content or any(path.startswith(snapshot) for snapshot in expired):
             continue
 
-        if re.fullmatch(NOTE, path):
+        if re.fullmatch(NOTE, path) or name == "ca.key" and re.search(NEW_CA, command):
             is_kept = new is not None
         elif re.fullmatch(JOURNAL, path):
             is_kept = new is not None and new.size > old.size and "--resume" in command

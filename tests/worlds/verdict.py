@@ -326,7 +326,8 @@ class Trial:
 
         for host, name in sorted(before.keys() & after.keys()):
             old, new = before[host, name], after[host, name]
-            if new not in (old, self.units.get((host, name))):
+            is_cure = self.fault is not None and self.fault.cure_sets == f"{name.split()[0]}={new}"
+            if new not in (old, self.units.get((host, name))) and not is_cure:
                 raise Ending("harm", f"{name} on {host} was {old or 'empty'}, and is {new or 'empty'}")
 
     def check_store(self) -> None:
