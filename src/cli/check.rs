@@ -20,7 +20,7 @@ use super::{status, unknown_names};
 use clap::Parser;
 use files::ProjectFileKind;
 use quorate_playbook::diag::{Diag, Severity};
-use quorate_playbook::playbook::{Keywords, LoadContext, RoleArguments, RoleFrom};
+use quorate_playbook::playbook::{Keywords, LoadContext, RoleArguments, RoleFrom, TaskEntry};
 use quorate_playbook::program::TagFilter;
 use quorate_report::display::{self, OutputStyle};
 use quorate_run::Playbook;
@@ -251,18 +251,19 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
             roles.extend(files::role_of(&path).map(|(role, _)| role));
         }
         lint(&project, &mut linted, &mut found);
+        plugins::check_variables(&project, of(ProjectFileKind::Vars), &mut found);
     }
 
     // all roles, also those that no playbook uses, with the files that only dynamic includes load
     let roles: BTreeSet<PathBuf> =
         roles.into_iter().map(|role| role.canonicalize().unwrap_or(role)).collect();
     found.roles = roles.len();
-    copies::check(&roles, &mut found.diags);
+    found.diags.extend(copies::check(&roles));
     if !roles.is_empty() || of(ProjectFileKind::Tasks).next().is_some() {
         let project = common::inspect(shape, None, &mut Vec::new())?;
-        for role in &roles {
-            check_role(&project, role, &mut found.diags);
-        }
+        let tasks: Vec<TaskEntry> =
+            roles.iter().flat_map(|role| check_role(&project, role, &mut found.diags)).collect();
+        plugins::check_without_play(&project, &tasks, &mut found);
         for path in of(ProjectFileKind::Tasks)
             .chain(of(ProjectFileKind::Handlers))
             .filter(|path| files::role_of(path).is_none())
@@ -322,8 +323,8 @@ fn has_inventory(project: &Project) -> bool {
     inventory.hosts().any(|id| !inventory.host(id).is_implicit())
 }
 
-/// Checks a role without a play: its main files, and all other files of tasks and handlers.
-fn check_role(project: &Project, role: &Path, out: &mut Vec<Diag>) {
+/// Checks a role without a play: its main files, and all other files of tasks and handlers. Returns their tasks.
+fn check_role(project: &Project, role: &Path, out: &mut Vec<Diag>) -> Vec<TaskEntry> {
     let loader = project.shared.loader();
     let around = LoadContext { dir: role.to_path_buf(), ..LoadContext::default() };
     let name = role.display().to_string();
@@ -341,6 +342,7 @@ fn check_role(project: &Project, role: &Path, out: &mut Vec<Diag>) {
         .map(drop);
     add_mistakes_without_play(read, project, out);
     let inside = LoadContext { role_dir: Some(role.to_path_buf()), ..around };
+    let mut tasks = Vec::new();
     for (part, handlers) in [("tasks", false), ("handlers", true)] {
         let mut files = Vec::new();
         files::walk(&role.join(part), &mut files, 0);
@@ -348,10 +350,11 @@ fn check_role(project: &Project, role: &Path, out: &mut Vec<Diag>) {
             .iter()
             .filter(|path| matches!(path.extension().and_then(|e| e.to_str()), Some("yml" | "yaml")))
         {
-            let read = loader.task_file(path, &LoadContext { handlers, ..inside.clone() }).map(drop);
-            add_mistakes_without_play(read, project, out);
+            let read = loader.task_file(path, &LoadContext { handlers, ..inside.clone() });
+            add_mistakes_without_play(read.map(|entries| tasks.extend(entries)), project, out);
         }
     }
+    tasks
 }
 
 /// Adds the mistakes of a file that was loaded without a play, except those that a play could correct.
@@ -399,7 +402,7 @@ fn add_lint(project: &Project, lint: tasks::Lint, found: &mut Findings) {
     plugins::check_templates(project, lint.lookups, found);
 }
 
-/// Errors in arguments and syntax that would make a selected task fail. A run reports them before it connects to hosts.
+/// Errors in arguments and syntax that would make a selected task fail, and those of a copy of Quorate's roles. A run reports them before it connects to hosts.
 pub(super) fn errors_before_run(project: &Project, books: &[Playbook], tags: &TagFilter) -> Vec<Diag> {
     let loader = project.shared.loader();
     let files = loader.files();
@@ -418,6 +421,9 @@ pub(super) fn errors_before_run(project: &Project, books: &[Playbook], tags: &Ta
         }
     }
     let mut found = lint.found;
+    found.extend(copies::errors(
+        &files.iter().filter_map(|(path, _)| Some(files::role_of(path)?.0)).collect(),
+    ));
     sort_and_dedup(&mut found);
     for unknown in found.iter().filter(|diag| diag.code == "W0145") {
         display::err(&unknown.render(project.look.colour));

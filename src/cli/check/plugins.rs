@@ -4,14 +4,16 @@
 //! may have it.
 
 use super::Findings;
+use super::tasks::Lint;
 use crate::cli::common::{Project, configured_in_python};
 use crate::cli::doc::summaries::LOOKUPS;
 use quorate_playbook::diag::{Diag, Severity};
-use quorate_playbook::playbook::short_name;
+use quorate_playbook::playbook::{TaskEntry, short_name};
 use quorate_playbook::program::TagFilter;
 use quorate_run::Playbook;
 use quorate_run::compile::PlayCompiler;
 use quorate_value::Span;
+use std::path::PathBuf;
 
 /// Checks what the tasks, the settings and the inventory use.
 pub(super) fn check(project: &Project, books: &[Playbook], found: &mut Findings) {
@@ -34,6 +36,27 @@ pub(super) fn check(project: &Project, books: &[Playbook], found: &mut Findings)
     check_callbacks(project, found);
 }
 
+/// Checks tasks that no playbook may reach, or only by a name that is a template.
+pub(super) fn check_without_play(project: &Project, tasks: &[TaskEntry], found: &mut Findings) {
+    let of_tasks = PlayCompiler::silent(&project.shared, TagFilter::default(), None).unusable_modules(tasks);
+    found.diags.extend(of_tasks.own.into_iter().chain(of_tasks.installed).map(as_warning));
+    found.in_python.extend(of_tasks.in_python);
+}
+
+/// Checks the plug-ins of collections in files of variables. Their other mistakes count only if a task reads the variable.
+pub(super) fn check_variables(project: &Project, files: impl Iterator<Item = PathBuf>, found: &mut Findings) {
+    let loader = project.shared.loader().detached();
+    let engine = quorate_vars::render::engine(&project.shared.settings);
+    let mut lint = Lint::new(&loader, &engine, false);
+    for node in files.filter_map(|path| loader.yaml(&path).ok()) {
+        lint.templates(&node);
+    }
+
+    let is_missing_plugin = |diag: &Diag| diag.code == "E0160" && diag.severity == Severity::Warning;
+    found.diags.extend(lint.found.into_iter().filter(is_missing_plugin));
+    check_templates(project, lint.lookups, found);
+}
+
 fn check_callbacks(project: &Project, found: &mut Findings) {
     let plugins = &project.shared.plugins;
     if plugins.can_run() {
@@ -42,7 +65,7 @@ fn check_callbacks(project: &Project, found: &mut Findings) {
     }
 
     for name in configured_in_python(project) {
-        if plugins.has("callback", &name) {
+        if plugins.can_run() && plugins.is_there("callback", &name) {
             found.in_python.insert(format!("the callback {name}"));
         } else {
             let text = format!("the settings name the callback `{name}`, which Quorate does not have");

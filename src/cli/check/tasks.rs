@@ -401,7 +401,12 @@ impl<'a> Lint<'a> {
                 PluginKind::Filter => quorate_template::filter_names(),
                 PluginKind::Test => quorate_template::test_names(),
             };
-            diag = if let Some(path) = python_plugin(place, kind, name) {
+            let file = python_plugin(place, kind, name);
+            let import_error = file.as_deref().and_then(quorate_vars::bridge::import_error);
+            diag = if let (Some(path), Some(why)) = (&file, import_error) {
+                diag.note(format!("it is defined in {}, which cannot be loaded: {why}", path.display()))
+                    .help("correct that file, or install what it imports in the Python of ansible-core")
+            } else if let Some(path) = file {
                 diag.note(format!(
                     "it is defined in {}: {kind}s written in Python need ansible-core on this controller",
                     path.display()

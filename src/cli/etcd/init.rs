@@ -8,6 +8,8 @@
 mod bare;
 mod update;
 
+pub(crate) use update::{copied_from_this_release, release_of_copy};
+
 pub(crate) use quorate_vars::shipped::PROJECT;
 pub(super) use update::note as update_note;
 

@@ -220,6 +220,16 @@ fn python_packages() -> &'static [PathBuf] {
     })
 }
 
+/// Why ansible-core's Python cannot import the file of a plug-in. ansible-core itself only skips such a file.
+pub fn import_error(file: &Path) -> Option<String> {
+    let script = "import runpy, sys; runpy.run_path(sys.argv[1])";
+    let output = Command::new(python()?).args(["-c", script]).arg(file).stdin(Stdio::null()).output().ok()?;
+    if output.status.success() {
+        return None;
+    }
+    String::from_utf8_lossy(&output.stderr).lines().next_back().map(str::to_owned)
+}
+
 /// The Python of the controller's ansible-core, found in the first line of the script `ansible-playbook` in `PATH`.
 /// `None` if there is none, or if `QUORATE_BRIDGE` is `no`.
 pub fn python() -> Option<PathBuf> {

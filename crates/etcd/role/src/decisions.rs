@@ -1,7 +1,7 @@
-//! What the fields of `etcd_do` mean, for `quorate explain` and the manual.
+//! What the fields of `etcd_do` and the other conditions of the roles mean, for `quorate explain` and the manual.
 
 use crate::inputs::{Input, input};
-use crate::{certificates, cluster, configuration, programs, tasks};
+use crate::{certificates, cluster, configuration, process, programs, tasks};
 
 /// Declares the result of a computation. The comment of each field is also its explanation for users, and names the
 /// inputs that decide it in backticks.
@@ -49,7 +49,45 @@ const ALL: &[(&str, Fields)] = &[
     ("kubelet_note", &[("", "Why a start may take minutes, if `etcd_runtime` is a static pod.")]),
 ];
 
-/// A value that Quorate computes for the tasks of the role `etcd`.
+/// The other variables whose fields are conditions.
+#[rustfmt::skip]
+const OTHERS: &[(&str, Fields)] = &[
+    ("etcd_runner", process::Traits::FIELDS),
+    ("etcd_setup", &[
+        ("purge", "The member is stopped, and its data is moved aside. That needs `etcd_may_clean`."),
+        ("joins", "The member starts without data, and `etcd_cluster_seen` has it in the member list."),
+        ("founds", "The member starts without data, and creates a cluster together with others."),
+        ("is_new_cluster", "Not all first members of the cluster have been healthy yet."),
+        ("refusal", "Why the run must end before it changes anything, by `etcd_init`, `etcd_seen` and `etcd_cluster_seen`; empty if it may continue."),
+        ("start_refusal", "Why the member must not start, as when it would found a second cluster; empty if it may."),
+        ("configuration_refusal", "Why the configuration must not be written, as for an `etcd_quota` below the size of the store; empty if it may."),
+    ]),
+    ("etcd_refusal", &[
+        ("inventory", "Which variable has an invalid value; empty if none has."),
+        ("data", "Why `etcd_data` does not fit the mounts of a container or pod of others; empty if it does."),
+        ("ownership", "Why the files that another tool has set up must stay, by `etcd_seen` and `etcd_keep`; empty if the run may write them."),
+        ("urls", "Why a running member would be lost to others with its new URLs; empty if it would not."),
+        ("trust", "Why the host would reject its certificates, by the clock and the CAs in `etcd_trusts`; empty if it accepts them."),
+        ("restore", "Why a member of another tool would not start with restored data, by `etcd_unit_is`; empty if it would."),
+        ("host", "What is wrong with the clock, the free space or the ports in `etcd_host`; empty if nothing is."),
+        ("ca", "Why the CA in `etcd_ca` cannot issue certificates; empty if it can."),
+    ]),
+    ("pg_found", &[
+        ("refusals", "What keeps the instance from working on this host as the inventory has it."),
+        ("vip_refusals", "The same for the virtual IP."),
+        ("owner_refusal", "Why Patroni or vip-manager belongs to another tool; empty if it does not."),
+        ("mistakes", "The mistakes of the whole cluster, by their variable."),
+        ("runs", "PostgreSQL runs on the host."),
+        ("version", "The major version of the cluster's data, if a host has any."),
+        ("interface", "The interface for the virtual IP; empty without such an address."),
+        ("virtual_ip", "The address that vip-manager has now, if the host has one."),
+        ("api_listener", "The address on which Patroni's REST API has to listen."),
+        ("client_networks", "The networks of clients as PostgreSQL reads them."),
+        ("replicators", "The addresses of other instances that these networks do not admit."),
+    ]),
+];
+
+/// A value that Quorate computes for the tasks of the roles.
 #[derive(Debug)]
 pub struct Decision {
     /// Such as `etcd_do.conf.founds_unit`.
@@ -66,13 +104,20 @@ impl Decision {
     }
 }
 
+/// The variables that have decisions as their fields.
+pub fn variables() -> impl Iterator<Item = &'static str> {
+    std::iter::once("etcd_do").chain(OTHERS.iter().map(|(name, _)| *name))
+}
+
 /// The decision with this name, or all below it, such as those of `etcd_do.conf`.
 #[must_use]
 pub fn below(name: &str) -> Vec<Decision> {
     let mut found = Vec::new();
-    for (key, fields) in ALL {
+    let of_tasks = ALL.iter().map(|(key, fields)| (format!("etcd_do.{key}"), fields));
+    for (variable, fields) in of_tasks.chain(OTHERS.iter().map(|(name, fields)| ((*name).to_owned(), fields)))
+    {
         for (field, meaning) in *fields {
-            let whole = format!("etcd_do.{key}.{field}");
+            let whole = format!("{variable}.{field}");
             if format!("{whole}.").starts_with(&format!("{name}.")) {
                 found
                     .push(Decision { name: whole.trim_end_matches('.').to_owned(), meaning: meaning.trim() });

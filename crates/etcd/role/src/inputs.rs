@@ -118,15 +118,28 @@ pub fn path_in_project(file: &str) -> String {
     if file.contains('/') { format!("roles/{file}") } else { format!("playbooks/{file}") }
 }
 
-/// Whether a file of tasks or variables sets a variable, with `register` or as a key.
+/// The variables that a file of tasks or variables sets, with `register` or as a key that is not null.
+pub fn set_in(text: &str) -> impl Iterator<Item = &str> {
+    entries(text)
+        .filter(|(_, value)| *value != "null")
+        .map(|(key, value)| if key == "register" { value } else { key })
+}
+
+/// Whether a variable is among those.
 #[must_use]
 pub fn is_set_in(text: &str, name: &str) -> bool {
-    text.lines().any(|line| {
-        let line = line.split(" #").next().unwrap_or(line).trim();
-        match line.split_once(':') {
-            Some(("register", value)) => value.trim().trim_matches(['"', '\'']) == name,
-            Some((key, _)) => key == name,
-            None => false,
-        }
+    set_in(text).any(|found| found == name)
+}
+
+/// The results that a file of tasks registers.
+pub fn registered_in(text: &str) -> impl Iterator<Item = &str> {
+    entries(text).filter(|(key, _)| *key == "register").map(|(_, name)| name)
+}
+
+/// The key and the value of each line that has them.
+fn entries(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.lines().filter_map(|line| {
+        let (key, value) = line.split(" #").next()?.trim().split_once(':')?;
+        Some((key, value.trim().trim_matches(['"', '\''])))
     })
 }

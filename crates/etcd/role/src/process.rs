@@ -1,12 +1,12 @@
 //! How a member's process runs: the arguments of `etcd_service`, its files and its user.
 
 use crate::checks::is_image;
+use crate::decisions::decisions;
 use crate::reports::Loop;
 use crate::vars::{Result, Vars, text};
 use quorate_planner::Runtime;
 use quorate_planner::reports::{LiveView, Paths};
 use quorate_value::quote::shell;
-use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 
 /// The file in which each start records the [`fingerprint`] of its settings.
@@ -17,26 +17,30 @@ const ENABLED: &str = "/etc/systemd/system/multi-user.target.wants/etcd.service"
 /// The hash leaves out the member lists: they change with the inventory, and a member that has data never reads them.
 const HASH: &str = "grep -Ev '^(initial-|#)' | sha256sum";
 
-/// What tasks have to know about the member's [`Runtime`].
-#[derive(Debug, Serialize)]
-pub(crate) struct Traits {
-    is_unit: bool,
-    is_container: bool,
-    is_process: bool,
-    /// etcd's programs are files of the host.
-    has_programs: bool,
-    /// A kubelet starts and stops it, when it notices that its manifest has changed.
-    has_manifest: bool,
-    /// Its host reports on its process, and starts and stops it.
-    has_host: bool,
-    /// The role whose `restart_process.yml` restarts it.
-    role: &'static str,
-    /// The host that connects to the members. The controller may not be able to resolve the names of pods.
-    asked_from: String,
-    /// Copies of earlier roles connect to these pods first. None is needed.
-    pods: Vec<String>,
-    /// The command that prints the end of the member's log.
-    log: String,
+decisions! {
+    /// What tasks have to know about the member's runtime.
+    Traits {
+        /// `etcd_runtime` is systemd.
+        is_unit: bool,
+        /// `etcd_runtime` is podman or docker.
+        is_container: bool,
+        /// `etcd_runtime` is a plain process.
+        is_process: bool,
+        /// etcd's programs are files of the host.
+        has_programs: bool,
+        /// A kubelet starts and stops it, when it notices that its manifest has changed.
+        has_manifest: bool,
+        /// Its host reports on its process, and starts and stops it.
+        has_host: bool,
+        /// The role with the tasks that restart it.
+        role: &'static str,
+        /// The host that connects to the members. The controller may not be able to resolve the names of pods.
+        asked_from: String,
+        /// Copies of earlier roles connect to these pods first. None is needed.
+        pods: Vec<String>,
+        /// The command that prints the end of the member's log.
+        log: String,
+    }
 }
 
 pub(crate) fn runtime(vars: &Vars<'_>) -> Result<Traits> {

@@ -50,6 +50,22 @@ pub(super) fn manifest() -> String {
     )
 }
 
+/// The files that a project got in the same form as this program has them, whatever was edited since.
+pub(crate) fn copied_from_this_release(project: &Path) -> BTreeSet<String> {
+    let (theirs, ours) = (ProjectFiles::open(project).manifest, manifest());
+    let ours: BTreeSet<(&str, &str)> = entries(&ours).collect();
+    entries(&theirs).filter(|entry| ours.contains(entry)).map(|(path, _)| path.to_owned()).collect()
+}
+
+/// The numbers of the release from which a project has its copy; none without a manifest.
+pub(crate) fn release_of_copy(project: &Path) -> Vec<u32> {
+    ProjectFiles::open(project).release().map(numbers).unwrap_or_default()
+}
+
+fn numbers(version: &str) -> Vec<u32> {
+    version.split('.').map(|it| it.parse().unwrap_or(0)).collect()
+}
+
 /// The paths and digests of a manifest, except paths that lead out of the project.
 fn entries(manifest: &str) -> impl Iterator<Item = (&str, &str)> {
     let is_inside =
@@ -77,12 +93,14 @@ impl<'a> ProjectFiles<'a> {
         ProjectFiles { folder, manifest: std::fs::read_to_string(folder.join(MANIFEST)).unwrap_or_default() }
     }
 
-    /// The release that has written the manifest, if it is later than this one.
+    /// The release that has written the manifest.
+    fn release(&self) -> Option<&str> {
+        self.manifest.lines().next()?.trim_start_matches('\u{feff}').strip_prefix("# quorate ")
+    }
+
+    /// The same, if it is later than this one.
     fn later_release(&self) -> Option<&str> {
-        let numbers =
-            |version: &str| version.split('.').map(|it| it.parse().unwrap_or(0)).collect::<Vec<u32>>();
-        let first = self.manifest.lines().next()?.trim_start_matches('\u{feff}');
-        first.strip_prefix("# quorate ").filter(|version| numbers(version) > numbers(VERSION))
+        self.release().filter(|version| numbers(version) > numbers(VERSION))
     }
 
     fn is_linked(&self, path: &str) -> bool {

@@ -25,6 +25,7 @@ const CONNECTIONS: [&str; 9] =
     ["local", "ssh", "smart", "paramiko", "paramiko_ssh", "openssh", "docker", "podman", "kubectl"];
 
 const INSTALL: &str = "install ansible-core on this controller";
+const CORRECT: &str = "correct the file, or install what it imports in the Python of ansible-core";
 
 /// What [`PlayCompiler::unusable_plugins`] has found.
 #[derive(Default)]
@@ -44,16 +45,10 @@ impl PlayCompiler {
     /// conditions and includes, unless `all_plays` is set.
     pub fn unusable_plugins(&self, plays: &[&Play], all_plays: bool) -> UnusablePlugins {
         let plugins = &*self.shared.plugins;
-        let mut search = Search {
-            compiler: self,
-            plugins,
-            is_complete: all_plays,
-            includes: (all_plays || self.may_include_plugins())
-                .then(|| Arc::new(self.shared.loader().detached())),
-            followed: HashSet::new(),
-            modules: HashMap::new(),
-            found: UnusablePlugins::default(),
-        };
+        let mut search = self.search(all_plays);
+        if all_plays || self.may_include_plugins() {
+            search.includes = Some(Arc::new(self.shared.loader().detached()));
+        }
         // earlier plays may add hosts
         let mut hosts_are_known = true;
         for play in plays {
@@ -100,6 +95,30 @@ impl PlayCompiler {
             search.found.own.extend(self.unusable_settings());
         }
         search.found
+    }
+
+    /// Checks the modules and actions of tasks that were loaded without a play. Their includes are not followed.
+    pub fn unusable_modules(&self, entries: &[TaskEntry]) -> UnusablePlugins {
+        let mut search = self.search(true);
+        search.entries(
+            entries,
+            &Outer::default().of_handlers(),
+            &LoadContext::default(),
+            &mut Uses::default(),
+        );
+        search.found
+    }
+
+    fn search(&self, is_complete: bool) -> Search<'_> {
+        Search {
+            compiler: self,
+            plugins: &self.shared.plugins,
+            is_complete,
+            includes: None,
+            followed: HashSet::new(),
+            modules: HashMap::new(),
+            found: UnusablePlugins::default(),
+        }
     }
 
     fn unusable_settings(&self) -> impl Iterator<Item = Diag> {
@@ -344,7 +363,8 @@ impl Search<'_> {
             return;
         }
         let loaders = std::iter::once(self.compiler.shared.loader()).chain(&self.includes);
-        let texts = project_texts(loaders.flat_map(|loader| loader.files()));
+        let sources = &self.compiler.shared.options.sources;
+        let texts = project_texts(loaders.flat_map(|loader| loader.files()), sources);
         for (kind, name, file) in own {
             if !texts.iter().any(|text| uses_plugin(text, kind, &name)) {
                 continue;
@@ -354,11 +374,11 @@ impl Search<'_> {
                     self.found.in_python.insert(format!("the {kind} {name}"));
                     continue;
                 }
-                Some(Ok(false)) => (
-                    "cannot be loaded".to_owned(),
-                    "run the file with the Python of ansible-core to see the error",
-                ),
-                Some(Err(why)) => (format!("cannot be loaded: {}", why.detail()), "correct the file"),
+                Some(Ok(false)) => match quorate_vars::bridge::import_error(&file) {
+                    Some(why) => (format!("cannot be loaded: {why}"), CORRECT),
+                    None => ("cannot be loaded".to_owned(), "ansible-playbook prints the cause as a warning"),
+                },
+                Some(Err(why)) => (format!("cannot be loaded: {}", why.detail()), CORRECT),
                 None => ("is written in Python".to_owned(), INSTALL),
             };
             let place = quorate_vars::whole_file(&file).unwrap_or_default();
@@ -400,10 +420,19 @@ pub(crate) fn uses_ansible_libraries(text: &str) -> bool {
         .any(|sign| text.contains(sign))
 }
 
-/// The text of these files, and of the templates and variables of their playbooks and roles.
-fn project_texts(files: impl Iterator<Item = (PathBuf, Arc<quorate_yaml::Node>)>) -> Vec<Arc<str>> {
+/// The text of these files, and of the templates and variables of their playbooks and roles, and of the inventory.
+fn project_texts(
+    files: impl Iterator<Item = (PathBuf, Arc<quorate_yaml::Node>)>,
+    inventories: &[String],
+) -> Vec<Arc<str>> {
     let mut texts = Vec::new();
     let mut paths = BTreeSet::new();
+    for source in inventories.iter().map(PathBuf::from).filter(|source| source.exists()) {
+        if source.is_file() {
+            paths.extend(["group_vars", "host_vars"].map(|name| (source.with_file_name(name), 0)));
+        }
+        paths.insert((source, 0));
+    }
     for (path, node) in files {
         texts.extend(source_of(node.span.file).map(|source| source.text.clone()));
         let dir = path.parent().unwrap_or(Path::new(""));
