@@ -213,70 +213,9 @@ fn each_spelling_of_a_protection_protects_with_the_roles_of_each_release() {
     }
 }
 
-/// What the library of 0.5.0 exports. The compiler checks that each path still leads somewhere.
+/// The compiler checks that each path and method which a release since 0.5.0 has exported still leads somewhere.
 #[expect(unused_imports, reason = "to be importable is what is checked")]
-#[rustfmt::skip] // one module in a line
-const _: () = {
-    { use quorate::{codes, connect, diag, environment, home, main, normalize_path, os, outcome, place, playbook, program, report, secrets, settings, whole_folder, without_detours}; }
-    { use quorate::cli::{main}; }
-    { use quorate::cli::adhoc::{main}; }
-    { use quorate::cli::common::{CommonArgs, Project, Recording, collect, inspect, mask_variables, names, plays, pool, project, record, runtime, start, start_live_view, start_minimal, start_silent, watch_interrupts}; }
-    { use quorate::cli::inventory; }
-    { use quorate::cli::lab; }
-    { use quorate::cli::play::{main}; }
-    { use quorate::etcd; }
-    { use quorate::etcd::actions::{SPECS}; }
-    { use quorate::etcd::guard::{Guard, Permit}; }
-    { use quorate::forecast::{ANNOUNCED, CallRequest, ClusterEffects, ClusterForecast, ExpectedStatus, Forecast, MemberChange, MemberDowntime, Plan, PlanEnforcer, PlanItem, PlanKey, PlannedCall, PlannedContent, RESTORES, VERSION, compare_as_if_in, is_planned, plan_differences, quorum}; }
-    { use quorate::journal::{ConnectionFlags, FindError, FinishedTask, Inputs, Journal, RecordedResult, RecordedRun, ResultKey, Resume, RunEnd, RunRequest, digest_of, find, last_of, newest, place, so_far}; }
-    { use quorate::run::{FailureCause, Playbook, Run, Runner}; }
-    { use quorate::run::actions::{ActionCall, ActionResult, ContentCache, run, written_name}; }
-    { use quorate::run::argspec::{validate}; }
-    { use quorate::run::summary::{RunSummary, SummaryMessages}; }
-    { use quorate::run::target::{TargetError, resolve}; }
-    { use quorate::run::task::{Emit, PROJECTIONS, PlayEffect, RenderedInclude, TaskFailure, TaskResult, connection_failure, registered, run, shown}; }
-    { use quorate::vars::{BatchProgress, CommandLine, GUARD_VARIABLES, HostVars, InventoryAddition, Level, OwnAction, OwnPlugins, PlayVars, Plugins, Position, PythonSources, RunOptions, SharedVars, StackedVars, TaskScope, TaskView, VarsSnapshot, WIDE, aliases, collect_roles, contains_etcd_cluster, find_vars_file, magic_names, proxy_variables, roles_in_context, roles_of, unreadable, whole_file}; }
-    { use quorate::vars::render::{condition, engine, expression, find_file, find_for_lookup, flag, not_found, place_of, search_path, source, template_file, template_vars, value, with_lookup, with_markers}; }
-    { use quorate::connect::{Become, Blob, BlobSource, Channel, ConnectError, ConnectStage, ConnectionKind, IN_MEMORY, JobError, Link, OnDisk, Pool, RawOutput, Target, Tunnel, TunnelStream, check_names, quote, shown_command}; }
-    { use quorate::connect::fleet::{FleetAddress, FleetError, FleetState, JoinOptions, Lead, LeadEntry, WorkerEntry, WorkerOutcome, own_name, read_state, work}; }
-    { use quorate::connect::kubectl::{KubectlOptions}; }
-    { use quorate::connect::ssh_config::{SshConfigFiles, SshOptions, UnknownHosts, file_of, is_set, jump_host}; }
-    { use quorate::report::{ADHOC, Counts, DefaultCallback, ErrorChain, Event, EventSink, FLUSHES, LiveView, MinimalCallback, OutputOptions, Recap, ReportedResult, RunningSteps, ShortView, Status, origin, origin_below}; }
-    { use quorate::report::ask::{answer, line, password, visible}; }
-    { use quorate::report::callbacks::{BESIDE, JsonCallback, additional, tree}; }
-    { use quorate::report::diff::{fold_new, render, render_within, unified}; }
-    { use quorate::report::display::{OutputStyle, Tone, err, escape_controls, is_printable, last_words, log, log_to, one_line, out, out_with_secrets, prompt, region, size, unicode, warning}; }
-    { use quorate::report::file::{IfExists, open, replace, write}; }
-    { use quorate::report::html::{page}; }
-    { use quorate::report::junit::{page}; }
-    { use quorate::report::live::{LiveView, RunningSteps, ShortView}; }
-    { use quorate::report::outcome::{PROJECTIONS, PlayEffect, RenderedInclude, TaskResult, registered}; }
-    { use quorate::report::probed::{Outage, ProbeKind, ProbeLine, ProbeResults, RequestCounts}; }
-    { use quorate::report::progress::{Line, Progress}; }
-    { use quorate::report::record::{ClusterSample, EVENTS_VERSION, EarlierRun, HostResult, MemberState, Origin, PlayRecord, Recorder, RunRecord, StepClock, TaskRecord, word}; }
-    { use quorate::report::runner::{CALLBACK, RunnerEvents}; }
-    { use quorate::report::wrap::{fitted}; }
-    { use quorate::codes::{CODES, Code, fragment, remedy}; }
-    { use quorate::diag::{Diag, Severity, short_place}; }
-    { use quorate::os::{end_now, hold_if_ending, plain_io, random}; }
-    { use quorate::place::{RunLocation}; }
-    { use quorate::playbook::{Collections, LoadContext, Loader, LoaderEnv, NO_TASKS, RoleArguments, RoleFrom, SearchPaths, is_identifier, is_one_template, is_reserved, number, play_keys, short_name, similar_files, span_of, task_keys, yaml_diag}; }
-    { use quorate::playbook::actions::{ACTIONS, ActionSpec, Executor, evaluates, free_form, is_action, reach_is_host, runs_again, runs_module, runs_once, takes_free_form}; }
-    { use quorate::playbook::elsewhere::{find}; }
-    { use quorate::playbook::kv::{KvError, parse_kv, split_args, unquote}; }
-    { use quorate::playbook::load::{LoadContext, Loader, LoaderEnv, NO_TASKS, RoleArguments, RoleFrom, SearchPaths, is_identifier, is_one_template, is_reserved, play_keys, short_name, similar_files, task_keys, yaml_diag}; }
-    { use quorate::playbook::model::{Block, InheritedKeyword, Keywords, Loop, LoopControl, OwnResultUse, Play, Role, RoleUse, Task, TaskAction, TaskEntry, VarsPrompt}; }
-    { use quorate::program::{Barrier, BlockId, BlockSection, EdgeReason, GraphNode, PlayGraph, Program, Slot, SlotContent, Step, StepContext, StepId, TagFilter, barriers, flatten}; }
-    { use quorate::program::barriers::{Barrier, BarrierRules, barriers, mentions_others}; }
-    { use quorate::program::critical::{NAMED, PathPoint, TimedTask, expected, longest, path}; }
-    { use quorate::program::draw::{Drawing, dot, mermaid, text}; }
-    { use quorate::program::graph::{EdgeReason, GraphNode, PlayGraph, step_words, words}; }
-    { use quorate::program::steps::{BlockId, BlockSection, Program, Slot, SlotContent, Step, StepContext, StepId, decides_where, flatten, implicit_step}; }
-    { use quorate::program::tags::{TagFilter}; }
-    { use quorate::secrets::{STARS, collect_plain, contains_secret, debug_shows, excerpt, excerpt_in_place, found_in, hide_job, hosts_have_secrets, is_hidden_job, mask_plain, masks_plain, may_be_named, of_host, open, open_value, pairs_without_secrets, register, register_declared, register_facts, register_file, register_file_text, register_hidden, register_hidden_entries, register_hidden_file, register_keys, register_named, register_option, register_pairs, register_parsed, register_password, register_rendered, register_result, register_shown, register_source, register_tasks, register_values, register_variable, register_written, register_written_password, scrub, scrub_own, scrub_recorded, set_debug_shows, show_hosts, value_at, values, without_hidden, without_login, without_marked, without_named, without_parts, without_passwords}; }
-    { use quorate::settings::{IniError, InvalidValue, KEYS, PatternMismatch, SettingKey, SettingSource, SettingType, Settings, SettingsError, parse_ini}; }
-    { use quorate::settings::release::{ChangeRow, KEY, Release, VARIABLE}; }
-};
+const _: () = include!("released/paths.rs");
 
 /// Calls of 0.5.0 whose types have moved to other crates. It is enough that they compile.
 const _: () = {

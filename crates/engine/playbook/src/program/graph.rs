@@ -154,6 +154,15 @@ impl PlayGraph {
         self.barriers_at.get(self.barriers_up_to(position) as usize).copied()
     }
 
+    /// The barrier between a position and the point before it, if there is one.
+    pub fn barrier(&self, position: usize) -> Option<Barrier> {
+        let node = (*self.at.get(position)?)?;
+        self.dag.edges_directed(node, Direction::Incoming).find_map(|edge| match edge.weight() {
+            EdgeReason::Barrier(barrier) => Some(*barrier),
+            _ => None,
+        })
+    }
+
     /// The number of barriers up to and including a position.
     pub fn barriers_up_to(&self, position: usize) -> u32 {
         self.barriers_at.partition_point(|at| *at <= position) as u32
