@@ -298,6 +298,8 @@ def started_blank(site: Site, hosts: list[str]) -> None:
         hosts,
         "timeout 60 sh -c 'until journalctl -u etcd | grep -q tocommit; do sleep 0.3; done'; rm -f /etc/etcd/joining",
     )
+    # systemd starts it again after its panic, and the next leader would give it the data
+    site.run(hosts, "stop")
 
 
 @fault(
