@@ -173,6 +173,43 @@ fn unedited_roles_of_each_release_set_all_inputs() {
     }
 }
 
+/// `init --update` keeps a file that the user has edited.
+#[test]
+#[ignore = "needs the history of the repository"]
+fn file_of_the_last_release_does_not_keep_an_updated_project_from_running() {
+    let (release, folder) = (files_of(RELEASES[RELEASES.len() - 1]), tempfile::tempdir().unwrap());
+    let quorate = |words: &[&str]| {
+        let output =
+            Command::new(env!("CARGO_BIN_EXE_quorate")).args(words).current_dir(&folder).output().unwrap();
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    };
+    quorate(&["init", ".", "--host", "h1"]);
+    std::fs::write(
+        folder.path().join("own.yml"),
+        "[{hosts: localhost, gather_facts: false, roles: [{role: pki, when: false}]}]",
+    )
+    .unwrap();
+    let play = || quorate(&["play", "own.yml", "-i", "localhost,", "-c", "local", "--no-journal"]);
+
+    for role in ["etcd", "patroni", "vip_manager"] {
+        let files =
+            ["tasks", "vars"].map(|part| release.path().join("roles").join(role).join(part).read_dir());
+        for old in files.into_iter().flatten().flatten().map(|entry| entry.unwrap().path()) {
+            let path = folder.path().join(old.strip_prefix(release.path()).unwrap());
+            let (Ok(former), Ok(present)) = (std::fs::read(&old), std::fs::read(&path)) else { continue };
+            if former != present {
+                std::fs::write(&path, former).unwrap();
+                let printed = play();
+                assert!(printed.contains("PLAY RECAP"), "{}:\n{printed}", path.display());
+                std::fs::write(&path, present).unwrap();
+            }
+        }
+    }
+
+    std::fs::write(folder.path().join("roles/etcd/tasks/launch.yml"), "[]").unwrap();
+    assert!(play().contains("E0315"), "this playbook no longer gets the check of its roles");
+}
+
 #[test]
 #[ignore = "needs the history of the repository"]
 fn each_spelling_of_a_protection_protects_with_the_roles_of_each_release() {

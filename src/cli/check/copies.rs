@@ -16,16 +16,29 @@ const FIRST_STRICT_RELEASE: [u32; 2] = [0, 7];
 
 /// The warnings for the copies that have one of these roles.
 pub(super) fn check(roles: &BTreeSet<PathBuf>) -> Vec<Diag> {
-    copies(roles).iter().flat_map(|copy| copy.warnings(INPUTS.iter())).collect()
+    copies(roles).iter().flat_map(|copy| copy.warnings(Wanted::All)).collect()
 }
 
-/// The same as errors, for a run. An input without which its task fails needs none, and the inventory may set it.
+/// The errors for a run.
 pub(super) fn errors(roles: &BTreeSet<PathBuf>) -> Vec<Diag> {
     let is_strict =
         |copy: &&Copy| release_of_copy(copy.project()).as_slice() >= FIRST_STRICT_RELEASE.as_slice();
     let as_error = |diag: Diag| Diag { severity: Severity::Error, code: "E0315", ..diag };
-    let silent = || INPUTS.iter().filter(|input| input.if_missing != IfMissing::Fails);
-    copies(roles).iter().filter(is_strict).flat_map(|copy| copy.warnings(silent())).map(as_error).collect()
+    copies(roles)
+        .iter()
+        .filter(is_strict)
+        .flat_map(|copy| copy.warnings(Wanted::Harmful))
+        .map(as_error)
+        .collect()
+}
+
+/// Which of the missing variables count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    All,
+    /// Not those without which a task fails, since the inventory may set them. And not those that a file of an earlier release
+    /// lacks by right, since `init --update` keeps such a file if it is edited.
+    Harmful,
 }
 
 fn copies(roles: &BTreeSet<PathBuf>) -> Vec<Copy> {
@@ -61,7 +74,7 @@ impl Copy {
         self.folder.parent().unwrap_or(&self.folder)
     }
 
-    fn warnings<'a>(&self, inputs: impl Iterator<Item = &'a Input>) -> Vec<Diag> {
+    fn warnings(&self, wanted: Wanted) -> Vec<Diag> {
         let is_edited =
             |(path, shipped): &&(&str, &str)| self.texts.get(*path).is_some_and(|own| own != shipped);
         let edited: Vec<_> = PROJECT.iter().filter(is_edited).collect();
@@ -70,10 +83,12 @@ impl Copy {
         }
 
         let known = Known {
+            wanted,
             current: copied_from_this_release(self.project()),
             set: self.texts.values().flat_map(|text| set_in(text)).collect(),
         };
-        let mut found: Vec<Diag> = inputs.filter_map(|input| self.lacking_input(input, &known)).collect();
+        let mut found: Vec<Diag> =
+            INPUTS.iter().filter_map(|input| self.lacking_input(input, &known)).collect();
         for (path, shipped) in edited.into_iter().filter(|(path, _)| known.current.contains(*path)) {
             let results: BTreeSet<&str> = registered_in(shipped).collect();
             found.extend(results.into_iter().filter_map(|name| self.lacking_result(path, name, &known)));
@@ -83,6 +98,11 @@ impl Copy {
 
     /// The warning for a variable that Quorate reads.
     fn lacking_input(&self, input: &Input, known: &Known<'_>) -> Option<Diag> {
+        let is_harmful = input.if_missing != IfMissing::Fails && matches!(input.source, Source::File(_));
+        if known.wanted == Wanted::Harmful && !is_harmful {
+            return None;
+        }
+
         let path = match input.source {
             Source::File(file) => path_in_project(file),
             Source::NewerFile(file) if known.current.contains(&path_in_project(file)) => {
@@ -120,8 +140,9 @@ impl Copy {
             return None;
         }
 
-        let is_read_elsewhere =
-            !known.set.contains(name) && self.texts.values().any(|text| reads(text, name));
+        let is_read_elsewhere = known.wanted == Wanted::All
+            && !known.set.contains(name)
+            && self.texts.values().any(|text| reads(text, name));
         if !reads(own, name) && !is_read_elsewhere {
             return None;
         }
@@ -131,8 +152,9 @@ impl Copy {
     }
 }
 
-/// What is known of a whole copy.
+/// What a search in a whole copy needs.
 struct Known<'a> {
+    wanted: Wanted,
     /// The files that it got as this program has them.
     current: BTreeSet<String>,
     /// The variables that any of its files sets.

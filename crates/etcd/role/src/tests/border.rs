@@ -224,7 +224,8 @@ fn the_reference_has_the_inputs_and_decisions() {
         the variables below. `quorate explain etcd_do.conf.founds_unit` shows one of them. These names are internal: do not set them in the\n\
         inventory.\n\n\
         `quorate check` warns if an edited copy no longer sets a variable that Quorate or another task reads (W0312). A copy of 0.7 or later\n\
-        does not run then (E0315), since a check could pass without it. To leave a task out, give it `when: false`.\n\n\
+        does not run (E0315) if a task of the same file reads it, or if Quorate could take its absence for an answer. To leave a task out,\n\
+        give it `when: false`.\n\n\
         ## Decisions\n\n| condition or argument | meaning |\n|---|---|\n"
         .to_owned();
     for decision in decisions::variables().flat_map(decisions::below) {
