@@ -244,11 +244,7 @@ fn with_imports_first(
     context: &StepContext,
     out: &mut Vec<(Arc<RoleUse>, StepContext)>,
 ) -> Vec<(Arc<RoleUse>, StepContext)> {
-    let inner = StepContext {
-        keywords: Arc::new(role.keywords.inside(&context.keywords)),
-        role: Some(role.clone()),
-        ..context.clone()
-    };
+    let inner = context.in_role(role);
     let (dependencies, own) = role.tasks.split_at(role.dependencies);
     let mut later = Vec::new();
     for entry in dependencies {

@@ -87,6 +87,18 @@ impl StepContext {
         StepContext { play_keywords: keywords.clone(), keywords, ..StepContext::default() }
     }
 
+    /// What the tasks and handlers of a role inherit if it is used here.
+    pub fn in_role(&self, role: &Arc<RoleUse>) -> StepContext {
+        let mut inner = self.clone();
+        inner.keywords = Arc::new(role.keywords.inside(&self.keywords));
+        inner.role = Some(role.clone());
+
+        // the parameters of a role win over the variables with which it includes another one
+        let outer = self.role.as_ref().filter(|it| role.from_task && !it.params.is_empty());
+        inner.include_params.splice(0..0, outer.map(|it| it.params.clone()));
+        inner
+    }
+
     /// What the handlers of a role inherit if this role imports it: the keywords of the play, of `roles` and of
     /// `dependencies`. As in ansible-core, the tasks and blocks around the importing role do not count.
     pub fn for_handlers_in(&self, role: &Arc<RoleUse>) -> StepContext {
@@ -295,13 +307,8 @@ impl Flattener<'_> {
                     }
                 }
                 TaskEntry::Role(role) => {
-                    let mut inner = StepContext { own_block: None, ..context.clone() };
-                    inner.keywords = Arc::new(role.keywords.inside(&context.keywords));
-                    inner.role = Some(role.clone());
+                    let mut inner = StepContext { own_block: None, ..context.in_role(role) };
                     inner.is_nested |= role.from_task;
-                    // the parameters of a role win over the variables with which it includes another one
-                    let outer = context.role.as_ref().filter(|it| role.from_task && !it.params.is_empty());
-                    inner.include_params.splice(0..0, outer.map(|it| it.params.clone()));
                     let before = self.out.len();
                     let (dependencies, own) = role.tasks.split_at(role.dependencies);
                     self.entries(dependencies, &inner);
