@@ -16,18 +16,17 @@ const FIRST_STRICT_RELEASE: [u32; 2] = [0, 7];
 
 /// The warnings for the copies that have one of these roles.
 pub(super) fn check(roles: &BTreeSet<PathBuf>) -> Vec<Diag> {
-    copies(roles).iter().flat_map(|copy| copy.warnings(Wanted::All)).collect()
+    copies(roles).flat_map(|folder| Copy::read(folder).warnings(Wanted::All)).collect()
 }
 
 /// The errors for a run.
 pub(super) fn errors(roles: &BTreeSet<PathBuf>) -> Vec<Diag> {
     let is_strict =
-        |copy: &&Copy| release_of_copy(copy.project()).as_slice() >= FIRST_STRICT_RELEASE.as_slice();
+        |folder: &&Path| release_of_copy(project_of(folder)).as_slice() >= FIRST_STRICT_RELEASE.as_slice();
     let as_error = |diag: Diag| Diag { severity: Severity::Error, code: "E0315", ..diag };
     copies(roles)
-        .iter()
         .filter(is_strict)
-        .flat_map(|copy| copy.warnings(Wanted::Harmful))
+        .flat_map(|folder| Copy::read(folder).warnings(Wanted::Harmful))
         .map(as_error)
         .collect()
 }
@@ -41,12 +40,17 @@ enum Wanted {
     Harmful,
 }
 
-fn copies(roles: &BTreeSet<PathBuf>) -> Vec<Copy> {
+/// The folders above these roles that are copies of Quorate's.
+fn copies(roles: &BTreeSet<PathBuf>) -> impl Iterator<Item = &Path> {
     let is_copy = |folder: &&Path| {
         !quorate_vars::shipped::contains(folder) && read(&folder.join("etcd/vars/main.yml")).contains(LOOKUP)
     };
     let folders: BTreeSet<&Path> = roles.iter().filter_map(|role| role.parent()).collect();
-    folders.into_iter().filter(is_copy).map(Copy::read).collect()
+    folders.into_iter().filter(is_copy)
+}
+
+fn project_of(folder: &Path) -> &Path {
+    folder.parent().unwrap_or(folder)
 }
 
 fn read(path: &Path) -> String {
@@ -70,10 +74,6 @@ impl Copy {
         Self { folder: folder.to_owned(), texts: paths.iter().map(|path| (name(path), read(path))).collect() }
     }
 
-    fn project(&self) -> &Path {
-        self.folder.parent().unwrap_or(&self.folder)
-    }
-
     fn warnings(&self, wanted: Wanted) -> Vec<Diag> {
         let is_edited =
             |(path, shipped): &&(&str, &str)| self.texts.get(*path).is_some_and(|own| own != shipped);
@@ -84,7 +84,7 @@ impl Copy {
 
         let known = Known {
             wanted,
-            current: copied_from_this_release(self.project()),
+            current: copied_from_this_release(project_of(&self.folder)),
             set: self.texts.values().flat_map(|text| set_in(text)).collect(),
         };
         let mut found: Vec<Diag> =
