@@ -120,7 +120,7 @@ impl BaseImage {
     /// The image for a folder or an archive. It is another one after each change of these.
     fn locate_given(flavour: Flavour, source: &str) -> Result<Self> {
         let release = fs::canonicalize(source).at("open", source)?.to_string_lossy().into_owned();
-        let files = run("find", &[&release, "-xdev", "-printf", "%p %s %T@\\n"])?;
+        let files = run("find", &[release.as_str(), "-xdev", "-printf", "%p %s %T@\\n"])?;
         let path = paths::data_dir()?.join(format!("base-given-{:016x}", fingerprint(&[&files, ADOPT])));
         Ok(Self { path, flavour, release })
     }
