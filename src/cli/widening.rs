@@ -38,7 +38,11 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
         }
     }
 
-    let names = common::names(&project.shared.extra);
+    let mut names = common::names(&project.shared.extra);
+    if !names.is_empty() && books.iter().all(is_operation) {
+        let settings = super::schema::role_variables();
+        names.retain(|name| !settings.contains(name));
+    }
     for name in names.iter().filter(|name| !expressions::reads(project, books, name)) {
         mistakes.push(unread_variable(name));
     }
@@ -47,6 +51,13 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
         mistakes.extend(books.iter().filter_map(|book| other_project(project, &book.path)));
     }
     project.shared.widening_mistakes.set(mistakes).ok();
+}
+
+/// Whether it is the playbook of a command such as `restore`. Each variable of the roles is right there: the command reads some
+/// itself, such as those for S3, and none was needed to keep the run small. `etcd.yml` rebuilds the cluster unless it is told not to.
+fn is_operation(book: &Playbook) -> bool {
+    super::play::locate(&book.path, false)
+        .is_ok_and(|path| shipped::is_playbook(&path) && !path.ends_with("etcd.yml"))
 }
 
 fn unread_variable(name: &str) -> String {
