@@ -22,3 +22,17 @@ jobs:
         with:
           tool: cargo-deny
       - run: cargo deny --locked --workspace check
+
+  # `cargo install` takes the user's Rust, so the code has to compile with the oldest one that Cargo.toml allows.
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: sudo apt-get update && sudo apt-get install --yes protobuf-compiler libprotobuf-dev
+      - run: |
+          oldest=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
+          rustup toolchain install --profile minimal "$oldest"
+          cargo "+$oldest" check --locked --workspace --bins
