@@ -75,10 +75,18 @@
       ansible.builtin.copy: { src: "{{ programs }}/images/{{ item }}.tar", dest: /root/images/, mode: "0644" }
       loop: "{{ images.split(',') }}"
 
+    - name: Look for a member of an external etcd
+      ansible.builtin.stat:
+        path: /etc/etcd/etcd.conf
+      register: external
+
+    - name: Remove the image's own etcd
+      ansible.builtin.shell: dpkg -P etcd-server etcd-client && rm -rf /var/lib/etcd
+      when: not external.stat.exists
+
     - name: Install containerd, and load the images
       ansible.builtin.shell: |
         set -e
-        [ -e /etc/etcd/etcd.conf ] || { dpkg -P etcd-server etcd-client; rm -rf /var/lib/etcd; }
         dpkg -i --force-confold --force-unsafe-io /root/debs/*.deb
         systemctl daemon-reload; systemctl enable kubelet; systemctl restart containerd
         for image in /root/images/*; do ctr -n k8s.io images import --snapshotter native "$image"; done
