@@ -361,8 +361,16 @@ impl TaskExecution<'_> {
             match self.evaluate(|| self.label(scope, &attempt, template)).await {
                 Ok(rendered) => label = rendered,
                 Err(failure) => {
-                    attempt = self.failed(scope, failure);
-                    attempt.result.update(locals);
+                    // the item has run, so its result stays
+                    let mut result = attempt.result;
+                    result.insert("failed", true);
+                    result.insert("msg", failure.links.last().map_or("", |(text, _)| text.as_str()));
+                    attempt = Attempt { result, ..self.failed(scope, failure) };
+
+                    // ansible-core then takes the label from the result, of which `debug` shows only the message
+                    if self.step.module() == "debug" {
+                        label = Value::Null;
+                    }
                 }
             }
         }
