@@ -56,6 +56,11 @@
                 apply:
                   tags: always
               when: etcd_data_parent is not defined and etcd_noted == '' and not etcd_foreign
+            - name: Check that no PostgreSQL primary steps down during a slower election
+              etcd_client_plan:
+                request: restart
+                required: "{{ etcd_bound | default(true) }}"
+              when: etcd_do.main.slows_elections
             - ansible.builtin.import_tasks: conf.yml
             - name: Report that the members still run with their former settings
               ansible.builtin.debug:

@@ -10,6 +10,7 @@ use crate::vars::{Result, Vars, flag, is_name, text, unique, without};
 use quorate_planner::PodTrouble;
 use quorate_planner::Runtime;
 use quorate_planner::command::{MOVE, SYNC, UPGRADE};
+use quorate_planner::endpoint::Address;
 use quorate_planner::reports::ClusterView;
 use quorate_planner::setting::Setting;
 
@@ -36,7 +37,7 @@ fn refusal_of_run(vars: &Vars<'_>) -> Result<String> {
         ));
     }
 
-    let checks: [Check; 5] = [values::seq, numbers, init, runtime, peer_tls];
+    let checks: [Check; 6] = [values::seq, numbers, peers, init, runtime, peer_tls];
     for check in checks {
         if let Some(mistake) = check(vars)? {
             return Ok(format!("{mistake}. Nothing was changed"));
@@ -66,6 +67,26 @@ fn numbers(vars: &Vars<'_>) -> Result<Option<String>> {
         .map(|((host, seq), address)| format!("{host} {} {address}", text(seq)));
     let (cluster, rows) = (vars.text("etcd_cluster")?, rows.collect::<Vec<_>>().join(", "));
     Ok(Some(format!("cluster {cluster}: two hosts have the same etcd_seq or the same address: {rows}")))
+}
+
+/// A member at such a URL starts, and its peers take themselves or another one for it.
+fn peers(vars: &Vars<'_>) -> Result<Option<String>> {
+    let is_loopback = |address: &str| Address { host: address.to_owned(), port: 0 }.is_loopback();
+    let members = vars.members()?;
+
+    for (host, member) in &members {
+        let is_hidden = is_loopback(&member.peer_address()) && !is_loopback(&member.address);
+        for (other_host, other) in members.iter().filter(|(other, _)| *other != host) {
+            if other.peer == member.peer || is_hidden && !is_loopback(&other.peer_address()) {
+                return Ok(Some(format!(
+                    "{other_host} cannot reach the member on {host} at {}: set etcd_peer_address to an address that only \
+                     {host} has, or remove it",
+                    member.peer
+                )));
+            }
+        }
+    }
+    Ok(None)
 }
 
 fn init(vars: &Vars<'_>) -> Result<Option<String>> {

@@ -42,6 +42,9 @@ decisions! {
         /// With `etcd_keep`, the file of tasks that starts a member which is stopped, or which joins by `etcd_setup`.
         /// Nothing else of it changes.
         wakes_by: Option<&'static str>,
+        /// The run checks that the primaries of `etcd_postgres` outlast an election, since `etcd_election_timeout` is
+        /// longer than in the configuration of a running member. The next boot would apply it without that check.
+        slows_elections: bool,
         /// This host reports that a new cluster with `etcd_auth` does not authenticate yet. In a step of the planner,
         /// sync turns that on afterwards.
         lacks_authentication: bool,
@@ -50,11 +53,14 @@ decisions! {
 
 pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
     let builds = !vars.flag("etcd_removing")?;
-    let written = vars
-        .seen()?
-        .file("etcd.conf")
-        .and_then(|text| quorate_settings::readable_part(text.as_bytes()).remove("data-dir"));
-    let is_same_folder = written.is_some() && written == Some(vars.text("etcd_data")?);
+    let seen = vars.seen()?;
+    let written = quorate_settings::readable_part(seen.file("etcd.conf").unwrap_or_default().as_bytes());
+    let is_same_folder = written.get("data-dir") == Some(&vars.text("etcd_data")?);
+    let is_slower = match written.get("election-timeout").and_then(|it| it.parse::<i64>().ok()) {
+        Some(present) => present < vars.number("etcd_election_timeout")?,
+        None => false,
+    };
+
     Ok(Main {
         checks_folder: builds
             && !is_same_folder
@@ -66,6 +72,10 @@ pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
             && vars.value("etcd_next")?.is_null()
             && vars.is_speaker()?,
         wakes_by: if builds && vars.flag("etcd_keep")? { wakes_by(vars)? } else { None },
+        slows_elections: is_slower
+            && seen.is_live()
+            && !vars.flag("etcd_purges_host")?
+            && !vars.texts("etcd_postgres")?.is_empty(),
         // in a step of the planner, `sync` turns it on afterwards
         lacks_authentication: vars.flag("etcd_auth")?
             && vars.value("etcd_next")?.is_null()

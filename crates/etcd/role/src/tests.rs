@@ -146,6 +146,8 @@ fn mistakes_of_the_inventory_are_refused() {
         (json!({"ansible_play_hosts": ["a", "b"]}), "d failed earlier"),
         (json!({"hostvars": {"d": {"etcd_seq": "3"}}}), "d: etcd_seq must be an integer ≥ 0, and is \"3\""),
         (json!({"hostvars": {"d": {"etcd_seq": 2}}}), "the same etcd_seq"),
+        (json!({"hostvars": {"d": {"etcd_peer_address": "10.0.0.1"}}}), "d cannot reach the member on a at"),
+        (json!({"hostvars": {"d": {"etcd_peer_address": "localhost"}}}), "a cannot reach the member on d at"),
         (json!({"hostvars": {"d": {"etcd_address": "10.0.0.1"}}}), "the same address"),
         (json!({"hostvars": {"d": {"etcd_init": "existing"}}}), "`new` on some hosts"),
         (json!({"etcd_runtime": "lxc"}), "expected systemd"),
@@ -164,6 +166,27 @@ fn mistakes_of_the_inventory_are_refused() {
     ] {
         has(&compute("inventory_refusal", &[&change]), words);
     }
+}
+
+#[test]
+fn only_member_may_have_its_peer_url_on_loopback() {
+    let alone = json!({
+        "groups": {"etcd": ["b"]}, "ansible_play_hosts_all": ["b"], "hostvars": {"b": {"etcd_peer_address": "127.0.0.1"}},
+    });
+    assert_eq!(compute("inventory_refusal", &[&alone]), "");
+}
+
+#[test]
+fn longer_election_is_checked_before_a_running_member_gets_it() {
+    let running = json!({
+        "etcd_postgres": ["a"], "etcd_seen": {"verdict": "live", "files": {"/etc/etcd/etcd.conf": "election-timeout: 1000"}},
+    });
+    let is_checked = |change: Json| compute("main", &[&running, &change])["slows_elections"].clone();
+
+    assert_eq!(is_checked(json!({"etcd_election_timeout": 5000})), true);
+    assert_eq!(is_checked(json!({"etcd_election_timeout": 1000})), false);
+    assert_eq!(is_checked(json!({"etcd_election_timeout": 5000, "etcd_postgres": []})), false);
+    assert_eq!(is_checked(json!({"etcd_election_timeout": 5000, "etcd_purges_host": true})), false);
 }
 
 #[test]

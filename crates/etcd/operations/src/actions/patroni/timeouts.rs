@@ -80,8 +80,8 @@ pub(super) fn find(machines: &[Machine], changes: &[Change]) -> Result<Vec<Timeo
 /// The warning for an edit that has no effect on a running cluster.
 pub(super) fn unapplied(changes: &[Change]) -> Option<String> {
     changes.iter().any(|it| edit(it, "postgresql.parameters").is_some()).then(|| {
-        "pg_parameters has changed, but it counts only for a new cluster. Change the parameters of this one on one of its \
-         hosts: patronictl -c /etc/patroni/config.yml edit-config -p NAME=VALUE"
+        "pg_parameters has changed, but it counts only for a new cluster. To change the parameters of this one, run on one \
+         of its hosts, as root: patronictl -c /etc/patroni/config.yml edit-config -p NAME=VALUE"
             .to_owned()
     })
 }
