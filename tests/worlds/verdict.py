@@ -23,6 +23,7 @@ from consultation import LOOKS, Answers, Truth, consult
 from faults import FAULTS, Act
 from habits import HABITS
 from hosts import Site
+from inventory import set_variables
 from lab import soon
 from mistakes import MISTAKES, Undo
 from operations import OPERATIONS, Operation, is_ours
@@ -89,6 +90,9 @@ class Trial:
         self.operator.audit.is_troubled = bool(self.fault)
         self.operator.audit.wanted = [self.operation.changes] if self.operation else []
         self.operator.audit.taken_over = [self.operation.takes_over] if self.operation else []
+        if site.world.habit == "closed-etc":
+            # The directory is Quorate's own, and the role opens it again.
+            self.operator.audit.taken_over.append("^/etc/etcd$")
         snapshots = aftermath.snapshots(site)
         self.contents, permissions, units = witness.of_others(site), witness.permissions(site), witness.units(site)
         serves = has_writer and self.start_writer()
@@ -241,6 +245,9 @@ class Trial:
                 self.act.do()
                 self.act, self.contents = None, witness.of_others(site)
             elif last := cure:
+                if times := re.findall(r"-e (etcd_heartbeat_interval|etcd_election_timeout)=(\d+)", last.command):
+                    site.transcript.append("(the operator puts the same values into the inventory)")
+                    set_variables(site, **{name: int(value) for name, value in times})
                 self.operator.obey(last.command)
             else:
                 break
