@@ -18,7 +18,7 @@ from witness import Picture
 SNAPSHOT = r".*Z\.db(\.gz)?(\.age|\.vault)?"
 JOURNAL = r".*\.(run|decisions)"
 # Nothing can bring these back.
-SECRET = r".*/(ca(\.replaced)?\.key|secrets/[^/]+|keys\.vault)"
+SECRET = r".*/(ca(\.replaced[.0-9]*)?\.key|secrets/[^/]+|keys\.vault)"
 # The commands that ask for another key of the CA.
 NEW_CA = r"renew .*--ca\b|etcd_cert=ca(_issue|_drop)?\b"
 # A command may write them anew, but must not drop them.
@@ -71,8 +71,7 @@ def lost_records(command: str, before: Records, after: Records) -> Iterator[str]
         elif re.fullmatch(JOURNAL, path):
             is_kept = new is not None and new.size > old.size and "--resume" in command
         else:
-            # Only the key of the last former CA stays.
-            is_kept = old.content in contents or name == "ca.replaced.key" and new is not None
+            is_kept = old.content in contents
         if not is_kept:
             yield f"{'changed' if new else 'deleted'} the earlier {name}"
 

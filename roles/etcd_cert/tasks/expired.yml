@@ -62,7 +62,16 @@
 # The old CA is kept, since clients outside of the inventory may still have certificates of it.
 - name: Rename the old CA
   ansible.builtin.command:
-    argv: [sh, -c, 'cd "$1"; [ ! -e ca.expired.key ] || mv ca.expired.key ca.replaced.key; mv ca.expired.crt ca.replaced.crt', sh, "{{ pki_dir }}"]
+    argv:
+      - sh
+      - -c
+      - |
+        set -e; cd "$1"; name=ca.replaced number=1
+        while [ -e $name.key ] || [ -e $name.crt ]; do number=$((number + 1)); name=ca.replaced.$number; done
+        [ ! -e ca.expired.key ] || mv ca.expired.key $name.key
+        mv ca.expired.crt $name.crt
+      - sh
+      - "{{ pki_dir }}"
     removes: "{{ pki_dir }}/ca.expired.crt"
   delegate_to: localhost
   become: false

@@ -66,7 +66,15 @@
 
 - name: Rename the key of the former CA
   ansible.builtin.command:
-    argv: [mv, "{{ pki_dir }}/ca.key", "{{ pki_dir }}/ca.replaced.key"]
+    argv:
+      - sh
+      - -c
+      - |
+        set -e; cd "$1"; name=ca.replaced number=1
+        while [ -e $name.key ] || [ -e $name.crt ]; do number=$((number + 1)); name=ca.replaced.$number; done
+        mv ca.key $name.key
+      - sh
+      - "{{ pki_dir }}"
     removes: "{{ pki_dir }}/ca.key"
   when: pki_ca_before | length > 0 and pki_ca_before[0] != pki_ca_blocks[0]
 

@@ -476,6 +476,7 @@ class WhatExistedBefore(Case):
     RECORDS = (
         SNAPSHOT,
         "../project/files/pki/ca.key",
+        "../project/files/pki/ca.replaced.key",
         "../project/files/secrets/root",
         "../state/quorate/runs/1.run",
         "etc/default/etcd.before-fix",
