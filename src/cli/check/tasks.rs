@@ -53,6 +53,8 @@ pub(crate) struct Lint<'a> {
     releases: releases::Check<'a>,
     /// Whether a file has `module_defaults`, which may set arguments that a task lacks.
     defaults: bool,
+    /// Why each file of a plug-in cannot be imported. Finding that out starts Python.
+    import_errors: HashMap<PathBuf, Option<String>>,
     /// Check only tasks whose failure would end the run.
     pub fatal_only: bool,
     /// Places of tasks that will not run.
@@ -71,6 +73,7 @@ impl<'a> Lint<'a> {
             engine,
             releases,
             defaults,
+            import_errors: HashMap::new(),
             fatal_only: false,
             left_out: HashSet::new(),
             found: Vec::new(),
@@ -402,7 +405,10 @@ impl<'a> Lint<'a> {
                 PluginKind::Test => quorate_template::test_names(),
             };
             let file = python_plugin(place, kind, name);
-            let import_error = file.as_deref().and_then(quorate_vars::bridge::import_error);
+            let import_error = file.as_ref().and_then(|path| {
+                let known = self.import_errors.entry(path.clone());
+                known.or_insert_with(|| quorate_vars::bridge::import_error(path)).clone()
+            });
             diag = if let (Some(path), Some(why)) = (&file, import_error) {
                 diag.note(format!("it is defined in {}, which cannot be loaded: {why}", path.display()))
                     .help("correct that file, or install what it imports in the Python of ansible-core")

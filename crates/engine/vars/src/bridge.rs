@@ -6,11 +6,9 @@ use quorate_playbook::playbook::Collections;
 use quorate_playbook::settings::Settings;
 use quorate_playbook::settings::release::Release;
 use quorate_value::{Dict, Key, Str, Value, dict, from_json_str, to_json};
-use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 
 /// A running script.
 #[derive(Debug)]
@@ -224,12 +222,6 @@ fn python_packages() -> &'static [PathBuf] {
 
 /// Why ansible-core's Python cannot import the file of a plug-in. ansible-core itself only skips such a file.
 pub fn import_error(file: &Path) -> Option<String> {
-    static TRIED: Mutex<BTreeMap<PathBuf, Option<String>>> = Mutex::new(BTreeMap::new());
-    let mut tried = TRIED.lock().unwrap_or_else(PoisonError::into_inner);
-    tried.entry(file.to_owned()).or_insert_with(|| try_import(file)).clone()
-}
-
-fn try_import(file: &Path) -> Option<String> {
     let script = "import runpy, sys; runpy.run_path(sys.argv[1])";
     let output = Command::new(python()?).args(["-c", script]).arg(file).stdin(Stdio::null()).output().ok()?;
     if output.status.success() {
