@@ -39,13 +39,12 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
     }
 
     let mut names = common::names(&project.shared.extra);
+    names.retain(|name| !expressions::reads(project, books, name));
     if !names.is_empty() && books.iter().all(is_operation) {
         let settings = super::schema::role_variables();
         names.retain(|name| !settings.contains(name));
     }
-    for name in names.iter().filter(|name| !expressions::reads(project, books, name)) {
-        mistakes.push(unread_variable(name));
-    }
+    mistakes.extend(names.iter().map(|name| unread_variable(name)));
 
     if flags.inventory.is_empty() {
         mistakes.extend(books.iter().filter_map(|book| other_project(project, &book.path)));
