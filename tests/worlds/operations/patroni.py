@@ -69,6 +69,7 @@ def restart_in_a_pause(site: Site, operator: Operator) -> None:
     """Whether a stop hits a renewal of the lease is chance, so the primary's log has to show a pause, at least for etcd's leader."""
     slow = "-e etcd_election_timeout=15000 -e etcd_heartbeat_interval=1000"
     operator.refuses(f"etcd-restart.yml {slow}", r"steps down after \d+ s without etcd \(ttl \d+")
+    operator.refuses(f"etcd.yml -t etcd_conf -l {site.hosts[-1]} {slow}", r"steps down after \d+ s without etcd")
     since = int(time.time())
     changes_everywhere(site, operator, "etcd-restart.yml", "pid")
     holds(site, [postgres.primary(site)], f"journalctl -u patroni -S @{since} | grep 'PAUSE.*the leader with the lock'")

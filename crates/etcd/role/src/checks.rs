@@ -69,7 +69,8 @@ fn numbers(vars: &Vars<'_>) -> Result<Option<String>> {
     Ok(Some(format!("cluster {cluster}: two hosts have the same etcd_seq or the same address: {rows}")))
 }
 
-/// A member at such a URL starts, and its peers take themselves or another one for it.
+/// A member with a peer URL on loopback, or with that of another member, starts. Its peers then take themselves or the other
+/// one for it.
 fn peers(vars: &Vars<'_>) -> Result<Option<String>> {
     let is_loopback = |address: &str| Address { host: address.to_owned(), port: 0 }.is_loopback();
     let members = vars.members()?;
