@@ -152,6 +152,10 @@ def live_through(
         f"{settling:.0f} s after the fault; Patroni {'.'.join(map(str, release))}, load {os.getloadavg()[0]:.1f})"
     )
     confirmations.judge(seen, expected)
+
+    # A Patroni that has retaken the leader key never replaces the other one's record of the replicas. The manual has this cure.
+    if may_retake and expected.is_synchronous and primaries == [primary]:
+        must(site.ask("del /pg/pg-test/sync"))
     if not soon(lambda: has_settled(site)):
         raise Ending("harm", "the fault is over, and no replica could take over")
 
