@@ -75,7 +75,7 @@ class Audit:
         losses = list(heritage.lost_on_hosts(before, after, may_purge="data" in areas))
         if not self.is_troubled and "boot" not in areas:
             exempt = rights.exempt_from_modes(self.taken_over)
-            losses += heritage.changed_rights(before, after, exempt)
+            losses += heritage.changed_rights(self.site, before, after, exempt)
         self.harms += [f"`{command}` has {loss}" for loss in losses[:12]]
 
 

@@ -19,6 +19,9 @@ SNAPSHOT = r".*Z\.db(\.gz)?(\.age|\.vault)?"
 JOURNAL = r".*\.(run|decisions)"
 # Nothing can bring these back.
 SECRET = r".*/(ca(\.replaced[.0-9]*)?\.key|secrets/[^/]+|keys\.vault)"
+VIP_MANAGER = "/etc/default/vip-manager.yml"
+Rights = tuple[str, str, int]  # owner, group and mode
+OPEN, CLOSED = ("0", "0", 0o644), ("0", "0", 0o600)
 # The commands that ask for another key of the CA.
 NEW_CA = r"renew .*--ca\b|etcd_cert=ca(_issue|_drop)?\b"
 # A command may write them anew, but must not drop them.
@@ -88,17 +91,30 @@ def lost_on_hosts(before: Picture, after: Picture, may_purge: bool) -> Iterator[
             yield f"deleted {path} ({host})"
 
 
-def rights_of(state: str) -> tuple[str, str, int] | None:
+def rights_of(state: str) -> Rights | None:
     """The owner, the group and the mode in the state of a file; None for a link, a process or a key."""
     found = re.match(r"(\d+) (\d+) ([0-7]{5,6})\b", state)
     return (found[1], found[2], stat.S_IMODE(int(found[3], 8))) if found else None
 
 
-def changed_rights(before: Picture, after: Picture, exempt: re.Pattern[str]) -> Iterator[str]:
+def has_password(site: Site, host: str) -> bool:
+    return site.lab.on(host, f"grep -q ^etcd-password {VIP_MANAGER}").returncode == 0
+
+
+def follows_its_password(site: Site, host: str, path: str, old: Rights, new: Rights) -> bool:
+    """Quorate's file for vip-manager is closed to others exactly while it has a password."""
+    if path != VIP_MANAGER:
+        return False
+    return (old, new) == ((OPEN, CLOSED) if has_password(site, host) else (CLOSED, OPEN))
+
+
+def changed_rights(site: Site, before: Picture, after: Picture, exempt: re.Pattern[str]) -> Iterator[str]:
     """Each file keeps its owner, group and mode. A new key or store is closed to others."""
     for (host, path), state in after.items():
         new, old = rights_of(state), rights_of(before.get((host, path), ""))
         if not new or new == old or exempt.fullmatch(path):
+            continue
+        if old and follows_its_password(site, host, path, old, new):
             continue
         if old:
             yield f"changed the owner, group and mode of {path} ({host}) from {shown(old)} to {shown(new)}"
@@ -106,5 +122,5 @@ def changed_rights(before: Picture, after: Picture, exempt: re.Pattern[str]) -> 
             yield f"left {path} ({host}) open to all users"
 
 
-def shown(rights: tuple[str, str, int]) -> str:
+def shown(rights: Rights) -> str:
     return f"{rights[0]} {rights[1]} {rights[2]:o}"

@@ -6,6 +6,7 @@ import unittest
 from dataclasses import replace
 from unittest import mock
 
+import heritage
 import rights
 from standins import NOTES, SETTINGS, Problem, Quorate, judge, result
 
@@ -518,6 +519,18 @@ class WhatExistedBefore(Case):
                 lambda cluster: os.chown(cluster.file(name), 7, 7),
             ):
                 self.ends("harm", f"mode of /{name} ", RESTART, world | also("restart", deed))
+
+    def test_the_file_of_vip_manager_is_closed_exactly_while_it_has_a_password(self):
+        def is_accepted(old, new, has_password):
+            before, after = ({("h", heritage.VIP_MANAGER): state} for state in (old, new))
+            with mock.patch.object(heritage, "has_password", return_value=has_password):
+                return not list(heritage.changed_rights(None, before, after, rights.exempt_from_modes([])))
+
+        self.assertTrue(is_accepted("0 0 100644", "0 0 100600", has_password=True))
+        self.assertTrue(is_accepted("0 0 100600", "0 0 100644", has_password=False))
+        self.assertFalse(is_accepted("0 0 100600", "0 0 100644", has_password=True))
+        self.assertFalse(is_accepted("0 0 100644", "0 0 100600", has_password=False))
+        self.assertFalse(is_accepted("0 0 100644", "7 7 100600", has_password=True))
 
     def test_a_new_key_is_open_to_all(self):
         name = "etc/etcd/server.key"
