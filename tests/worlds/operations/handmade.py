@@ -10,7 +10,7 @@ from inventory import edit_inventory, set_variables
 from lab import must, soon, wait_for
 from person import Operator
 
-from .common import WITH_PATRONI, expect, follow_certificate, operation, twice, value_of
+from .common import WITH_PATRONI, expect, follow_certificate, operation, twice
 from .patroni import module, overrides, status_comes
 
 FILE, VIP_FILE = "/etc/ha.yml", "/etc/default/vip-manager.yml"
@@ -47,7 +47,8 @@ def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
     # the leader writes the pause into the empty store only in its next loop
     wait_for("the end of the pause", lambda: postgres.patronictl(site, "resume --wait"))
     operator.shows("status", "uses etcd's v2 API", "quorate play playbooks/pgsql-etcd3.yml")
-    operator.interrupt("pgsql-etcd3.yml", lambda: value_of(site, "/pg/pg-test/leader"))
+    # Once the primary has its new key, the replica's file follows sooner than a busy machine can kill the run.
+    operator.interrupt("pgsql-etcd3.yml", lambda: site.lab.on(primary, f"grep ^etcd3: {FILE}").returncode == 0)
     operator.shows("status", "only some Patronis", status=10)
     twice(site, operator, "pgsql-etcd3.yml")
     site.run(site.databases, "systemctl enable --now vip-manager")
