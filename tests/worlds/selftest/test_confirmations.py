@@ -72,6 +72,7 @@ class Cluster:
 
 def live_through(event: str, cluster: Cluster) -> tuple[Ending, str]:
     site = mock.Mock(databases=[OLD, NEW], transcript=[])
+    site.ask.return_value.returncode = 0
     stand_ins = {
         (outages, "advised"): lambda _: cluster.advice,
         (outages, "compact"): lambda _: None,
