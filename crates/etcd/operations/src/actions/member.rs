@@ -11,7 +11,8 @@ use quorate_etcd::observation::ListAgreement;
 use quorate_etcd::ops::JoinAs;
 use quorate_etcd::settle::ExpectedState;
 use quorate_etcd::{
-    ClusterChange, Endpoint, EtcdError, MemberCondition, MemberId, MemberRole, Observation, SeenMember,
+    ClusterChange, Endpoint, EtcdError, MemberClient, MemberCondition, MemberId, MemberRole, Observation,
+    SeenMember,
 };
 use quorate_guard::Guard;
 use quorate_journal::forecast::MemberChange;
@@ -80,6 +81,51 @@ async fn publish_peer_url(client: &quorate_etcd::MemberClient, seen: &Observatio
     }
 }
 
+/// Sends a refused change of the member list once to each healthy voter, except the one that leaves. Returns the first
+/// answer other than `unhealthy cluster`; `None` if there is none, or if a voter has failed since the guard looked.
+///
+/// If a request to the former address of a restarted peer times out after that peer has connected again, a member counts
+/// it as absent until one of them restarts. That is common among pods. The peer itself sees the cluster as it is.
+async fn ask_each_voter<T, Request: Future<Output = Result<T, EtcdError>>>(
+    session: &mut EtcdSession<'_>,
+    allowed: &Observation,
+    leaving: Option<MemberId>,
+    request: impl Fn(MemberClient) -> Request,
+) -> Option<Result<T, EtcdError>> {
+    let is_healthy = |voter: &&SeenMember| voter.condition == MemberCondition::Healthy;
+    let seen = session.look().await;
+    let healthy: Vec<&SeenMember> = seen.voters().filter(is_healthy).collect();
+    if allowed.voters().filter(is_healthy).any(|former| healthy.iter().all(|voter| voter.id != former.id)) {
+        return None;
+    }
+
+    for voter in healthy {
+        if voter.id == leaving {
+            continue;
+        }
+        let Ok(client) = session.client(voter).await else { continue };
+        session.emit(format!("etcd calls the cluster unhealthy; asking {}", voter.label()));
+        let answer = request(client).await;
+        if !is_called_unhealthy(&answer) {
+            return Some(answer);
+        }
+    }
+    None
+}
+
+fn is_called_unhealthy<T>(answer: &Result<T, EtcdError>) -> bool {
+    answer.as_ref().is_err_and(|error| error.is_answer(&Answer::UnhealthyCluster))
+}
+
+/// The failure of a change of the member list that etcd has refused.
+fn not_changed(what: &str, error: &EtcdError) -> TaskFailure {
+    let help = error.is_answer(&Answer::UnhealthyCluster).then(|| {
+        "the voters have not stayed connected to each other for five seconds. `quorate doctor` looks for the cause"
+            .to_owned()
+    });
+    TaskFailure { help, ..TaskFailure::action(format!("{what}: {error}")) }
+}
+
 async fn present(session: &mut EtcdSession<'_>, guard: &Guard) -> Result<Dict, TaskFailure> {
     let named = session.member_ref();
     let peer: Endpoint = match &named {
@@ -114,7 +160,13 @@ async fn present(session: &mut EtcdSession<'_>, guard: &Guard) -> Result<Dict, T
         let client = session.voter(&change.seen, None).await?;
         publish_peer_url(&client, &change.seen).await.map_err(to_failure)?;
         let enter = if learner { JoinAs::AsLearner } else { JoinAs::AsVoter };
-        match client.member_add_patiently(&peer, enter, PATIENCE).await {
+        let mut answer = client.member_add_patiently(&peer, enter, PATIENCE).await;
+        if is_called_unhealthy(&answer) {
+            let peer = &peer;
+            let add = |other: MemberClient| async move { other.member_add(peer, enter).await };
+            answer = Box::pin(ask_each_voter(session, &change.seen, None, add)).await.unwrap_or(answer);
+        }
+        match answer {
             Ok(_) => changed = true,
             // it exists already, or the outcome is unknown: the member list is read below
             Err(error)
@@ -123,9 +175,7 @@ async fn present(session: &mut EtcdSession<'_>, guard: &Guard) -> Result<Dict, T
                 session.emit(format!("{error}; checking whether the change was made"));
                 changed = true;
             }
-            Err(error) => {
-                return Err(TaskFailure::action(format!("cannot add {peer} to the cluster: {error}")));
-            }
+            Err(error) => return Err(not_changed(&format!("cannot add {peer} to the cluster"), &error)),
         }
     }
     let seen = session
@@ -263,12 +313,17 @@ async fn absent(session: &mut EtcdSession<'_>, guard: &Guard) -> Result<Dict, Ta
         seen = session.look().await;
     }
     let client = session.voter(&seen, Some(id)).await?;
-    match client.member_remove_patiently(id, PATIENCE).await {
+    let mut answer = client.member_remove_patiently(id, PATIENCE).await;
+    if is_called_unhealthy(&answer) {
+        let remove = |other: MemberClient| async move { other.member_remove(id).await };
+        answer = Box::pin(ask_each_voter(session, &change.seen, Some(id), remove)).await.unwrap_or(answer);
+    }
+    match answer {
         Ok(_) => {}
         Err(error) if error.outcome_unknown() => {
             session.emit(format!("{error}; checking whether the change was made"));
         }
-        Err(error) => return Err(TaskFailure::action(format!("{named} was not removed: {error}"))),
+        Err(error) => return Err(not_changed(&format!("{named} was not removed"), &error)),
     }
     let seen = session
         .wait_until(PROPAGATION_TIMEOUT, |seen| {
