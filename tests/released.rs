@@ -11,8 +11,8 @@ use std::path::Path;
 use std::process::Command;
 
 /// The commits of all releases.
-const RELEASES: [&str; 7] =
-    ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663", "9a18719f", "6670978d"];
+const RELEASES: [&str; 8] =
+    ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663", "9a18719f", "6670978d", "0a94ae7c"];
 
 fn names(root: &Path) -> BTreeSet<String> {
     let page = |name: &str| std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap();
@@ -176,8 +176,8 @@ fn unedited_roles_of_each_release_set_all_inputs() {
 /// `init --update` keeps a file that the user has edited.
 #[test]
 #[ignore = "needs the history of the repository"]
-fn file_of_the_last_release_does_not_keep_an_updated_project_from_running() {
-    let (release, folder) = (files_of(RELEASES[RELEASES.len() - 1]), tempfile::tempdir().unwrap());
+fn file_of_the_last_two_releases_does_not_keep_an_updated_project_from_running() {
+    let folder = tempfile::tempdir().unwrap();
     let quorate = |words: &[&str]| {
         let output =
             Command::new(env!("CARGO_BIN_EXE_quorate")).args(words).current_dir(&folder).output().unwrap();
@@ -191,16 +191,17 @@ fn file_of_the_last_release_does_not_keep_an_updated_project_from_running() {
     .unwrap();
     let play = || quorate(&["play", "own.yml", "-i", "localhost,", "-c", "local", "--no-journal"]);
 
-    for role in ["etcd", "patroni", "vip_manager"] {
-        let files =
-            ["tasks", "vars"].map(|part| release.path().join("roles").join(role).join(part).read_dir());
-        for old in files.into_iter().flatten().flatten().map(|entry| entry.unwrap().path()) {
+    for commit in &RELEASES[RELEASES.len() - 2..] {
+        let release = files_of(commit);
+        let roles = ["etcd", "patroni", "vip_manager"].map(|role| release.path().join("roles").join(role));
+        let folders = roles.iter().flat_map(|role| [role.join("tasks"), role.join("vars")]);
+        for old in folders.flat_map(std::fs::read_dir).flatten().map(|entry| entry.unwrap().path()) {
             let path = folder.path().join(old.strip_prefix(release.path()).unwrap());
             let (Ok(former), Ok(present)) = (std::fs::read(&old), std::fs::read(&path)) else { continue };
             if former != present {
                 std::fs::write(&path, former).unwrap();
                 let printed = play();
-                assert!(printed.contains("PLAY RECAP"), "{}:\n{printed}", path.display());
+                assert!(printed.contains("PLAY RECAP"), "{} of {commit}:\n{printed}", path.display());
                 std::fs::write(&path, present).unwrap();
             }
         }

@@ -48,10 +48,10 @@
     { use quorate::report::file::{IfExists, open, replace, write}; }
     { use quorate::report::html::{page}; }
     { use quorate::report::junit::{escape, page}; }
-    { use quorate::report::live::{LiveView, RunningSteps, ShortView}; }
+    { use quorate::report::live::{FOR_GUARD, FOR_HEALTH, FOR_USER, LiveView, RunningSteps, ShortView, WAIT_AFTER, describe_wait}; }
     { use quorate::report::outcome::{PROJECTIONS, PlayEffect, RenderedInclude, TaskResult, registered}; }
     { use quorate::report::probed::{Outage, ProbeKind, ProbeLine, ProbeResults, RequestCounts}; }
-    { use quorate::report::progress::{Line, Progress}; }
+    { use quorate::report::progress::{Line, Progress, TagChanges}; }
     { use quorate::report::record::{ClusterSample, EVENTS_VERSION, EarlierRun, HostResult, MemberState, Origin, PlayRecord, Recorder, RunRecord, StepClock, TaskRecord, word}; }
     { use quorate::report::runner::{CALLBACK, RunnerEvents, about_task, result_of, statistics, without_secrets}; }
     { use quorate::report::wrap::{fitted}; }
@@ -71,14 +71,14 @@
     { use quorate::secrets::{STARS, collect_plain, contains_secret, debug_shows, excerpt, excerpt_in_place, found_in, hide_job, hosts_have_secrets, is_hidden_job, mask_plain, masks_plain, may_be_named, of_host, open, open_value, pairs_without_secrets, register, register_declared, register_facts, register_file, register_file_text, register_hidden, register_hidden_entries, register_hidden_file, register_keys, register_named, register_option, register_pairs, register_parsed, register_password, register_rendered, register_result, register_shown, register_source, register_tasks, register_values, register_variable, register_written, register_written_password, scrub, scrub_own, scrub_recorded, set_debug_shows, show_hosts, value_at, values, without_hidden, without_login, without_marked, without_named, without_parts, without_passwords}; }
     { use quorate::settings::{IniError, InvalidValue, KEYS, PatternMismatch, SettingKey, SettingSource, SettingType, Settings, SettingsError, parse_ini, release}; }
     { use quorate::settings::release::{CHANGES, Change, ChangeRow, KEY, Release, VARIABLE}; }
-    { use quorate::vars::{BatchProgress, CommandLine, GUARD_VARIABLES, HostVars, InventoryAddition, Level, OwnAction, OwnPlugins, PlayVars, Plugins, Position, PythonSources, RunOptions, SharedVars, StackedVars, TaskScope, TaskView, VarsSnapshot, WIDE, aliases, bridge, callbacks, collect_roles, collection_paths, collections, contains_etcd_cluster, extension, find_vars_file, job, keep_out_of_git, lookup_failed, magic_names, playbook_python, project_dialect, proxy_variables, python, render, roles_in_context, roles_of, shipped, specified, unreadable, whole_file}; }
+    { use quorate::vars::{BatchProgress, CommandLine, GUARD_VARIABLES, HostVars, InventoryAddition, Level, OwnAction, OwnPlugins, PlayVars, Plugins, Position, PythonSources, RunOptions, SharedVars, StackedVars, TaskScope, TaskView, VarsSnapshot, WIDE, aliases, bridge, callbacks, check_safeguard, collect_roles, collection_paths, collections, contains_etcd_cluster, extension, find_vars_file, job, keep_out_of_git, lookup_failed, magic_names, playbook_python, project_dialect, proxy_variables, python, render, roles_in_context, roles_of, shipped, specified, unreadable, whole_file}; }
     { use quorate::vars::aliases::{HOST, KEY, PASSWORD, PORT, TIMEOUT, USER}; }
-    { use quorate::vars::bridge::{collection_paths, collections, from_line, installed_release, playbook_python, python, register_secrets, to_line, vault_passwords, warn_if_untested, with_values, without_secrets}; }
+    { use quorate::vars::bridge::{collection_paths, collections, from_line, import_error, installed_release, playbook_python, python, register_secrets, to_line, vault_passwords, warn_if_untested, with_values, without_secrets}; }
     { use quorate::vars::callbacks::{PythonCallbacks, unasked}; }
     { use quorate::vars::extension::{Extension, Lookup, lookup, prepare}; }
     { use quorate::vars::job::{check_lasting, check_new_secret, has_generated_inventory, is_job, is_transient, may_lack_hosts}; }
     { use quorate::vars::render::{condition, engine, expression, find_file, find_for_lookup, flag, not_found, older_value, place_of, search_path, source, template_file, template_vars, value, with_lookup, with_markers, without_effects}; }
-    { use quorate::vars::shipped::{PROJECT, are_used, cache, contains, folder, is_of_another_release, is_playbook, is_role, playbooks}; }
+    { use quorate::vars::shipped::{PROJECT, are_used, cache, contains, create_private, folder, is_of_another_release, is_playbook, is_role, playbooks}; }
     { use quorate::vars::specified::{convert, default_of, doubt, options_in, read, rules_out, specifications}; }
     { use quorate::cli::common::CommonArgs as T; let _ = T::shown; }
     { use quorate::cli::common::Recording as T; let _ = T::add_context; let _ = T::finish; let _ = T::record; let _ = T::reports; }
@@ -94,7 +94,7 @@
     { use quorate::connect::kubectl::KubectlOptions as T; let _ = T::command; let _ = T::namespace; let _ = T::on_terminal; let _ = T::spawn; let _ = T::through_loader; }
     { use quorate::connect::ssh_config::SshConfigFiles as T; let _ = T::named; let _ = T::options_for; }
     { use quorate::diag::Diag as T; let _ = T::ansible_at; let _ = T::at; let _ = T::is_of_the_language; let _ = T::one_line; let _ = T::render; let _ = T::way_out; }
-    { use quorate::etcd::guard::Guard as T; let _ = T::acquire_run_lock; let _ = T::allows; let _ = T::check_step; let _ = T::close; let _ = T::cooldown; let _ = T::is_interested; let _ = T::lock; let _ = T::new; let _ = T::question; let _ = T::refused; let _ = T::revoke; let _ = T::unlock; let _ = T::would_refuse; }
+    { use quorate::etcd::guard::Guard as T; let _ = T::acquire_run_lock; let _ = T::allows; let _ = T::check_step; let _ = T::close; let _ = T::cooldown; let _ = T::end_probation; let _ = T::is_interested; let _ = T::lock; let _ = T::new; let _ = T::question; let _ = T::refused; let _ = T::revoke; let _ = T::unlock; let _ = T::would_refuse; }
     { use quorate::etcd::guard::Intent as T; let _ = T::describe; }
     { use quorate::etcd::guard::Permit as T; let _ = T::settle; }
     { use quorate::etcd::guard::PermittedChange as T; let _ = T::poison; }
@@ -120,9 +120,9 @@
     { use quorate::playbook::Task as T; let _ = T::plain; let _ = T::projections; let _ = T::registered_names; }
     { use quorate::program::Barrier as T; let _ = T::reason; }
     { use quorate::program::EdgeReason as T; let _ = T::reason; }
-    { use quorate::program::PlayGraph as T; let _ = T::barrier; let _ = T::barriers_up_to; let _ = T::before; let _ = T::edges; let _ = T::explain; let _ = T::new; let _ = T::next_barrier; let _ = T::points; }
+    { use quorate::program::PlayGraph as T; let _ = T::barrier; let _ = T::barriers_up_to; let _ = T::before; let _ = T::edges; let _ = T::explain; let _ = T::insert; let _ = T::new; let _ = T::next_barrier; let _ = T::points; }
     { use quorate::program::Step as T; let _ = T::closest_tag; let _ = T::could_not_include; let _ = T::dir; let _ = T::given_name; let _ = T::module; let _ = T::redirects; let _ = T::templated_values; let _ = T::title; let _ = T::title_in_lists; let _ = T::title_with_role; let _ = T::with_new_id; }
-    { use quorate::program::StepContext as T; let _ = T::for_handlers_in; let _ = T::of_play; }
+    { use quorate::program::StepContext as T; let _ = T::for_handlers_in; let _ = T::in_role; let _ = T::of_play; }
     { use quorate::program::TagFilter as T; let _ = T::new; let _ = T::selects; let _ = T::selects_everything; }
     { use quorate::report::Counts as T; let _ = T::add; let _ = T::is_bad; }
     { use quorate::report::DefaultCallback as T; let _ = T::new; }
@@ -130,7 +130,7 @@
     { use quorate::report::Event as T; let _ = T::sanitize; }
     { use quorate::report::LiveView as T; let _ = T::new; }
     { use quorate::report::MinimalCallback as T; let _ = T::new; }
-    { use quorate::report::RunningSteps as T; let _ = T::batch; let _ = T::begin; let _ = T::cluster; let _ = T::cluster_names; let _ = T::end; let _ = T::waits; }
+    { use quorate::report::RunningSteps as T; let _ = T::batch; let _ = T::begin; let _ = T::cluster; let _ = T::cluster_names; let _ = T::end; let _ = T::unknown_cluster; let _ = T::waits; }
     { use quorate::report::ShortView as T; let _ = T::end; let _ = T::group_by_tags; let _ = T::new; }
     { use quorate::report::display::OutputStyle as T; let _ = T::detect; let _ = T::paint; }
     { use quorate::report::probed::ProbeKind as T; let _ = T::word; }
@@ -146,7 +146,7 @@
     { use quorate::run::Runner as T; let _ = T::answers; let _ = T::check_playbooks; let _ = T::finish; let _ = T::hosts_of; let _ = T::lost_hosts; let _ = T::new; let _ = T::playbook; let _ = T::status; }
     { use quorate::run::actions::ActionCall as T; let _ = T::outline; let _ = T::title; }
     { use quorate::run::actions::rollback::RollbackBlocks as T; let _ = T::open; let _ = T::rolled_back; }
-    { use quorate::run::compile::PlayCompiler as T; let _ = T::compile; let _ = T::graph; let _ = T::hosts; let _ = T::included; let _ = T::new; let _ = T::outline; let _ = T::printing; let _ = T::silent; let _ = T::unusable_plugins; }
+    { use quorate::run::compile::PlayCompiler as T; let _ = T::compile; let _ = T::graph; let _ = T::hosts; let _ = T::included; let _ = T::new; let _ = T::outline; let _ = T::printing; let _ = T::silent; let _ = T::unusable_modules; let _ = T::unusable_plugins; }
     { use quorate::run::summary::RunSummary as T; let _ = T::add; let _ = T::end_with_command; let _ = T::ends_with_command; let _ = T::take; }
     { use quorate::run::target::TargetError as T; let _ = T::failure; }
     { use quorate::run::task::TaskFailure as T; let _ = T::task; let _ = T::template; let _ = T::with_message; }
@@ -159,11 +159,11 @@
     { use quorate::vars::HostVars as T; let _ = T::at; let _ = T::forget_before; let _ = T::save_version; }
     { use quorate::vars::InventoryAddition as T; let _ = T::apply; }
     { use quorate::vars::Level as T; let _ = T::describe; }
-    { use quorate::vars::OwnPlugins as T; let _ = T::action; let _ = T::add; let _ = T::all; let _ = T::file; let _ = T::folders_to_add; let _ = T::has_any; let _ = T::new; }
+    { use quorate::vars::OwnPlugins as T; let _ = T::action; let _ = T::add; let _ = T::all; let _ = T::file; let _ = T::folders_of; let _ = T::folders_to_add; let _ = T::has_any; let _ = T::new; }
     { use quorate::vars::PlayVars as T; let _ = T::alive_at; let _ = T::export_roles; let _ = T::new; let _ = T::publish; let _ = T::set_absent; }
-    { use quorate::vars::Plugins as T; let _ = T::can_run; let _ = T::has; let _ = T::is_there; let _ = T::load; let _ = T::new; let _ = T::run; let _ = T::takes_over; }
-    { use quorate::vars::PythonSources as T; let _ = T::is_incomplete; let _ = T::new; }
-    { use quorate::vars::SharedVars as T; let _ = T::add; let _ = T::add_facts; let _ = T::begin_play; let _ = T::check_cache; let _ = T::check_readable; let _ = T::clear_facts; let _ = T::ends_run; let _ = T::flush_cache; let _ = T::forget_before; let _ = T::groups; let _ = T::host; let _ = T::host_inventory; let _ = T::include; let _ = T::inventory; let _ = T::inventory_mut; let _ = T::keep_sources; let _ = T::knows_facts; let _ = T::loader; let _ = T::meets; let _ = T::new; let _ = T::playbook_dir; let _ = T::refresh_inventory; let _ = T::save_version; let _ = T::set; let _ = T::set_cacheable; let _ = T::set_facts_gathered; }
+    { use quorate::vars::Plugins as T; let _ = T::can_run; let _ = T::has; let _ = T::is_there; let _ = T::load; let _ = T::new; let _ = T::run; let _ = T::takes_over; let _ = T::used_by_templates; }
+    { use quorate::vars::PythonSources as T; let _ = T::is_incomplete; let _ = T::new; let _ = T::used; }
+    { use quorate::vars::SharedVars as T; let _ = T::add; let _ = T::add_facts; let _ = T::begin_play; let _ = T::check_cache; let _ = T::check_readable; let _ = T::clear_facts; let _ = T::ends_run; let _ = T::flush_cache; let _ = T::forget_before; let _ = T::groups; let _ = T::has_cache_plugin; let _ = T::host; let _ = T::host_inventory; let _ = T::include; let _ = T::inventory; let _ = T::inventory_mut; let _ = T::keep_sources; let _ = T::knows_facts; let _ = T::loader; let _ = T::meets; let _ = T::new; let _ = T::playbook_dir; let _ = T::refresh_inventory; let _ = T::save_version; let _ = T::set; let _ = T::set_cacheable; let _ = T::set_facts_gathered; }
     { use quorate::vars::StackedVars as T; let _ = T::insert; let _ = T::layers; }
     { use quorate::vars::TaskScope as T; let _ = T::add_variant; let _ = T::add_variants_of_facts; let _ = T::all_names; let _ = T::dialect; let _ = T::facts; let _ = T::follows; let _ = T::fork; let _ = T::is_concerned; let _ = T::is_given; let _ = T::is_of_quorate; let _ = T::lookup; let _ = T::may_expect; let _ = T::meets; let _ = T::name_cure; let _ = T::new; let _ = T::of_delegate; let _ = T::plain_of_host; let _ = T::task_span; let _ = T::wants_cure; let _ = T::warn_of; }
     { use quorate::vars::TaskView as T; let _ = T::ahead; let _ = T::at; let _ = T::before_others; let _ = T::before_turn; let _ = T::before_world; let _ = T::begin_turn; let _ = T::current; let _ = T::hides; let _ = T::is_own_turn; let _ = T::needs_others; let _ = T::position; let _ = T::reads_world; let _ = T::take_needs_others; let _ = T::was_too_early; let _ = T::within; }
