@@ -372,20 +372,27 @@ pub(super) async fn last_errors(context: &EtcdContext, host: &str, unit: &str) -
     }
 }
 
-/// The last three different errors, the oldest first. A statement that PostgreSQL has rejected may have a password.
+/// The last three different errors and the last refusal by PostgreSQL, the oldest first. After such a refusal, Patroni
+/// logs more than three errors that only follow from it. A statement that PostgreSQL has rejected may have a password.
 fn errors_in(log: &str) -> Vec<String> {
     const MARKS: [&str; 8] =
         ["error", "fatal", "critical", "panic", "exception:", "failed to", "invalid", "main process exited"];
     // what follows each exit, and what a start causes
     const NOISE: [&str; 4] = ["password '", "password e'", "failed to start", "is starting up"];
 
+    let is_refusal = |error: &String| error.contains("FATAL:");
     let mut errors: Vec<String> = Vec::new();
     for line in log.lines().rev().filter(|line| !line.starts_with(' ')) {
         let has = |words: &[&str]| words.iter().any(|it| line.to_lowercase().contains(it));
         let is_time = |word: &&str| word.contains(|c: char| c.is_ascii_digit()) || *word == "UTC";
         let words: Vec<&str> = line.split_whitespace().skip_while(is_time).collect();
         let error: String = printable(&words.join(" ")).chars().take(300).collect();
-        if has(&MARKS) && !has(&NOISE) && !errors.contains(&error) && errors.len() < 3 {
+        if !has(&MARKS) || has(&NOISE) || errors.contains(&error) {
+            continue;
+        }
+
+        let is_last_refusal = is_refusal(&error) && !errors.iter().any(is_refusal);
+        if errors.len() < 3 || is_last_refusal {
             errors.insert(0, error);
         }
     }
@@ -458,6 +465,25 @@ mod tests {
         assert_eq!(
             errors_in(log),
             ["FATAL: could not open file \"a\"", "OSError: [Errno 99] Cannot assign requested address"]
+        );
+    }
+
+    #[test]
+    fn refusal_of_postgresql_is_shown_before_the_errors_that_it_causes() {
+        let log = "FATAL: an older refusal\n\
+                   pg_basebackup: error: FATAL:  no pg_hba.conf entry\n\
+                   ERROR: failed to bootstrap from leader\n\
+                   ERROR: Could not remove data directory\n\
+                   ERROR: Could not rename data directory\n\
+                   PermissionError: [Errno 13] Permission denied";
+        assert_eq!(
+            errors_in(log),
+            [
+                "pg_basebackup: error: FATAL: no pg_hba.conf entry",
+                "ERROR: Could not remove data directory",
+                "ERROR: Could not rename data directory",
+                "PermissionError: [Errno 13] Permission denied",
+            ]
         );
     }
 }
