@@ -73,8 +73,9 @@ pub(super) fn describe(ctx: &Ctx, unit: &str, config: &str) -> Result<Service, U
     };
     let get =
         |name: &str| shown.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap_or("");
-    let (pid, started) =
-        (get("MainPID").parse::<u32>().ok().filter(|pid| *pid != 0), time(get("ExecMainStartTimestamp")));
+    let pid = get("MainPID").parse::<u32>().ok().filter(|pid| *pid != 0);
+    let by_kernel = pid.and_then(|pid| Process(pid.into()).started_exactly());
+    let started = time(get("ExecMainStartTimestamp")).map(|shown| with_fraction(shown, by_kernel));
     let programs = pid.map(|pid| programs(Process(pid.into()))).unwrap_or_default();
     let own = sockets(ESTABLISHED, &programs).into_iter().filter(|socket| socket.owner.is_some());
     Ok(Service {
@@ -112,6 +113,17 @@ fn time(shown: &str) -> Option<Timestamp> {
     shown.split_once(' ')?.1.strip_suffix(" UTC").and_then(|time| format!("{time}Z").parse().ok())
 }
 
+/// Completes a start that systemd has in whole seconds, so that a file of the same second can be older. The kernel's time
+/// moves when the clock is set, so it counts only within that second.
+fn with_fraction(shown: Timestamp, by_kernel: Option<f64>) -> Timestamp {
+    if shown.subsec_nanosecond() != 0 {
+        return shown;
+    }
+
+    let exact = by_kernel.and_then(|seconds| Timestamp::from_microsecond((seconds * 1e6) as i64).ok());
+    exact.filter(|it| it.as_second() == shown.as_second()).unwrap_or(shown)
+}
+
 /// Whether a file, or each file of a directory, was written before this time.
 fn is_unchanged(config: &str, since: Timestamp) -> bool {
     let files = [PathBuf::from(config)].into_iter().chain(entries(config));
@@ -135,5 +147,19 @@ mod tests {
             [false, true]
         );
         assert_eq!(["", "n/a"].map(time), [None, None]);
+    }
+
+    #[test]
+    fn kernel_completes_only_a_whole_second_of_systemd() {
+        for (shown, by_kernel, expected) in [
+            (9000, Some(9.25), 9250),
+            (9000, Some(10.25), 9000),
+            (9000, Some(8.75), 9000),
+            (9000, None, 9000),
+            (9500, Some(9.25), 9500),
+        ] {
+            let shown = Timestamp::from_millisecond(shown).unwrap();
+            assert_eq!(with_fraction(shown, by_kernel).as_millisecond(), expected, "{shown} {by_kernel:?}");
+        }
     }
 }
