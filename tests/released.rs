@@ -1,8 +1,7 @@
-//! Names that users of a release rely on still exist: modules with their parameters and types, options of commands,
-//! filters, tests, lookups, keywords, error codes, playbooks, tags, and variables of roles.
+//! A name that users of the last release rely on still exists, or the changelog has its upgrade step: modules with their
+//! parameters and types, options of commands, filters, tests, lookups, keywords, error codes, playbooks, tags, and variables.
 //!
 //! The names are read from the generated reference and from the roles, as they are now and in the commit of the release.
-//! The lookups in a release's roles are evaluated, since projects keep their copies of these roles.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
 
@@ -10,9 +9,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-/// The commits of all releases.
-const RELEASES: [&str; 8] =
-    ["560be5c", "1138dc93", "942e5361", "07c674d3", "1f9d8663", "9a18719f", "6670978d", "0a94ae7c"];
+/// The commit of the last release.
+const RELEASE: &str = "416bfcab";
 
 fn names(root: &Path) -> BTreeSet<String> {
     let page = |name: &str| std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap();
@@ -75,9 +73,9 @@ fn add_names_in_yaml(folder: &Path, names: &mut BTreeSet<String>) {
     }
 }
 
-fn files_of(commit: &str) -> tempfile::TempDir {
+fn released_files() -> tempfile::TempDir {
     let archive = Command::new("git")
-        .args(["archive", commit, "docs/reference", "playbooks", "roles"])
+        .args(["archive", RELEASE, "docs/reference", "playbooks", "roles"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .unwrap();
@@ -89,184 +87,31 @@ fn files_of(commit: &str) -> tempfile::TempDir {
 
 #[test]
 #[ignore = "needs the history of the repository"]
-fn names_of_releases_still_exist() {
+fn released_names_still_exist_or_are_in_the_changelog() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let now = names(root);
-    for commit in RELEASES {
-        let release = files_of(commit);
-        let then = names(release.path());
-        for name in [
-            "module quorate.etcd.etcd_service: process.swap (dict)",
-            "quorate play --forks",
-            "filters: abs",
-            "errors: E0100",
-            "playbook etcd.yml",
-            "tag etcd_conf",
-            "variable etcd_safeguard",
-        ] {
-            assert!(then.contains(name), "this test no longer finds names such as `{name}`");
-        }
-        let gone: Vec<&String> = then.difference(&now).collect();
-        assert!(gone.is_empty(), "release {commit} has names that no longer exist: {gone:#?}");
+    let (then, now) = (names(released_files().path()), names(root));
+    for name in [
+        "module quorate.etcd.etcd_service: process.swap (dict)",
+        "quorate play --forks",
+        "filters: abs",
+        "errors: E0100",
+        "playbook etcd.yml",
+        "tag etcd_conf",
+        "variable etcd_safeguard",
+    ] {
+        assert!(then.contains(name), "this test no longer finds names such as `{name}`");
     }
-}
 
-fn text_below(folder: &Path) -> String {
-    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    paths
-        .map(|path| if path.is_dir() { text_below(&path) } else { std::fs::read_to_string(path).unwrap() })
-        .collect()
-}
-
-/// Each lookup of Quorate in these roles that computes a value, and each field of such a value that they read.
-fn lookups_in(text: &str) -> BTreeSet<String> {
-    let all = |pattern: &str| {
-        let pattern = regex::Regex::new(pattern).unwrap();
-        pattern.captures_iter(text).map(|found| found[1].to_owned()).collect::<Vec<_>>()
+    let changelog = std::fs::read_to_string(root.join("CHANGELOG.md")).unwrap();
+    let unreleased = changelog.split("\n## ").nth(1).unwrap();
+    let is_explained = |name: &str| {
+        let name = name.split(" (").next().unwrap();
+        // the options of a command go with it
+        let command = name.split(" -").next().unwrap();
+        let is_left = now.iter().any(|other| other.starts_with(&format!("{command} -")));
+        let word = if name.contains(" -") && !is_left { command } else { name.rsplit(' ').next().unwrap() };
+        unreleased.contains(&format!("{word}`"))
     };
-    let variables = all(r#"(?m)^(\w+): "\{\{ lookup\('quorate\.[^)]*\) \}\}""#);
-    let mut found = all(r"(lookup\('quorate\.etcd', '\w+'\)(?:\.\w+)?)");
-    found.extend(all(&format!(
-        r"\b((?:etcd_do\.\w+{})\.\w+\(?)",
-        variables.iter().map(|name| format!("|{name}")).collect::<String>()
-    )));
-    found.into_iter().filter(|expression| !expression.ends_with('(')).chain(variables).collect()
+    let gone: Vec<&String> = then.difference(&now).filter(|name| !is_explained(name)).collect();
+    assert!(gone.is_empty(), "these names of {RELEASE} are gone, and the changelog lacks them: {gone:#?}");
 }
-
-#[test]
-#[ignore = "needs the history of the repository"]
-fn lookups_of_released_roles_have_their_values_and_fields() {
-    let mut evaluated = 0;
-    for commit in RELEASES {
-        let release = files_of(commit);
-        let lookups =
-            lookups_in(&["roles", "playbooks"].map(|name| text_below(&release.path().join(name))).concat());
-        std::fs::write(release.path().join("lookups.yml"), include_str!("released/lookups.yml")).unwrap();
-        std::fs::write(release.path().join("inventory.yml"), include_str!("released/inventory.yml")).unwrap();
-        let conditions: Vec<String> =
-            lookups.iter().map(|lookup| format!("({lookup}) | string is string")).collect();
-        let tasks = conditions
-            .iter()
-            .map(|that| serde_json::json!({"assert": {"that": that, "quiet": true}, "name": that}));
-        std::fs::write(release.path().join("evaluate.yml"), tasks.collect::<serde_json::Value>().to_string())
-            .unwrap();
-        let mut play = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        play.args(["play", "lookups.yml", "-i", "inventory.yml", "--no-journal", "--lenient"])
-            .current_dir(release.path());
-        let output = play.env("ANSIBLE_DISPLAY_OK_HOSTS", "false").output().unwrap();
-        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(output.status.success() && printed.contains("ignored=0"), "release {commit}:\n{printed}");
-        evaluated += lookups.len();
-    }
-    assert!(evaluated > 200, "this test finds only {evaluated} lookups and fields");
-}
-
-#[test]
-#[ignore = "needs the history of the repository"]
-fn unedited_roles_of_each_release_set_all_inputs() {
-    for commit in RELEASES {
-        let release = files_of(commit);
-        let mut check = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        let output = check.args(["check", "roles"]).current_dir(release.path()).output().unwrap();
-        let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(printed.contains(" roles, ") && !printed.contains("W0312"), "release {commit}:\n{printed}");
-    }
-}
-
-/// `init --update` keeps a file that the user has edited.
-#[test]
-#[ignore = "needs the history of the repository"]
-fn file_of_the_last_two_releases_does_not_keep_an_updated_project_from_running() {
-    let folder = tempfile::tempdir().unwrap();
-    let quorate = |words: &[&str]| {
-        let output =
-            Command::new(env!("CARGO_BIN_EXE_quorate")).args(words).current_dir(&folder).output().unwrap();
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
-    };
-    quorate(&["init", ".", "--host", "h1"]);
-    std::fs::write(
-        folder.path().join("own.yml"),
-        "[{hosts: localhost, gather_facts: false, roles: [{role: pki, when: false}]}]",
-    )
-    .unwrap();
-    let play = || quorate(&["play", "own.yml", "-i", "localhost,", "-c", "local", "--no-journal"]);
-
-    for commit in &RELEASES[RELEASES.len() - 2..] {
-        let release = files_of(commit);
-        let roles = ["etcd", "patroni", "vip_manager"].map(|role| release.path().join("roles").join(role));
-        let folders = roles.iter().flat_map(|role| [role.join("tasks"), role.join("vars")]);
-        for old in folders.flat_map(std::fs::read_dir).flatten().map(|entry| entry.unwrap().path()) {
-            let path = folder.path().join(old.strip_prefix(release.path()).unwrap());
-            let (Ok(former), Ok(present)) = (std::fs::read(&old), std::fs::read(&path)) else { continue };
-            if former != present {
-                std::fs::write(&path, former).unwrap();
-                let printed = play();
-                assert!(printed.contains("PLAY RECAP"), "{} of {commit}:\n{printed}", path.display());
-                std::fs::write(&path, present).unwrap();
-            }
-        }
-    }
-
-    std::fs::write(folder.path().join("roles/etcd/tasks/launch.yml"), "[]").unwrap();
-    assert!(play().contains("E0315"), "this playbook no longer gets the check of its roles");
-}
-
-#[test]
-#[ignore = "needs the history of the repository"]
-fn each_spelling_of_a_protection_protects_with_the_roles_of_each_release() {
-    let protecting = [
-        "etcd_safeguard: y",
-        "etcd_safeguard: T",
-        "etcd_safeguard: 'true '",
-        "etcd_safeguard: \"{{ 'y' }}\"",
-        "etcd_safeguard: ture",
-        "etcd_safeguard: [true]",
-        "etcd_safeguard: null",
-        "etcd_keep: y",
-        "etcd_clean: n",
-        "etcd_clean: y",
-    ];
-    let purging = ["etcd_safeguard: n", "etcd_clean: 'Yes'", "etcd_keep: 0"];
-    let mut inventory = "all:\n  vars: {ansible_connection: local, etcd_tls: y}\n  hosts:\n".to_owned();
-    for (number, line) in protecting.iter().chain(&purging).enumerate() {
-        inventory += &format!("    h{number}: {{{line}, may_clean: {}}}\n", purging.contains(line));
-    }
-    let in_role = "- assert: {that: [etcd_may_clean == may_clean, hostvars.h0.etcd_tls is true]}";
-    let own_play = "- hosts: all\n  gather_facts: false\n  tasks:\n  \
-                    - import_role: {name: etcd, tasks_from: probe}\n  - assert: {that: not etcd_tls | bool}";
-
-    for commit in RELEASES.into_iter().chain(["HEAD"]) {
-        let release = files_of(commit);
-        for (name, text) in
-            [("hosts.yml", &*inventory), ("roles/etcd/tasks/probe.yml", in_role), ("own.yml", own_play)]
-        {
-            std::fs::write(release.path().join(name), text).unwrap();
-        }
-        let mut play = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        play.args(["play", "own.yml", "-i", "hosts.yml", "--no-journal", "--lenient"]);
-        let output = play.current_dir(release.path()).output().unwrap();
-
-        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(output.status.success() && printed.contains("ok=2"), "release {commit}:\n{printed}");
-    }
-}
-
-/// The compiler checks that each path and method which a release since 0.5.0 has exported still leads somewhere.
-#[expect(unused_imports, reason = "to be importable is what is checked")]
-const _: () = include!("released/paths.rs");
-
-/// Calls of 0.5.0 whose types have moved to other crates. It is enough that they compile.
-const _: () = {
-    use quorate::connect::{Pool, fleet};
-    use quorate_etcd::observation::EndpointProbe;
-    use quorate_etcd::{ClusterSpec, Observation};
-    use std::sync::Arc;
-
-    let _ = |pool: &Pool, lead: &Arc<fleet::Lead>| -> Option<fleet::FleetState> {
-        pool.led_by(Arc::clone(lead));
-        Some(pool.fleet()?.fleet_state())
-    };
-    let _ = |spec: &ClusterSpec, probes: &[EndpointProbe]| {
-        Observation::assemble(spec, probes, &[].into(), std::time::Instant::now())
-    };
-};

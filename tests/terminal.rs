@@ -61,7 +61,8 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 #[test]
 fn operation_shows_its_task_while_it_runs_and_leaves_only_its_lines() {
     let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("etcd-sync.yml"), PLAY).unwrap();
+    std::fs::write(dir.path().join("etcd-sync.yml"), format!("#!/usr/bin/env -S quorate play\n{PLAY}"))
+        .unwrap();
     let (text, written) = screen(dir.path(), 80, &[], &format!("{PROGRAM} sync -i a,b,c, -c local"));
     assert!(String::from_utf8_lossy(&written).contains(" Wait a little ("), "{text}");
     let lines: Vec<&str> =

@@ -23,7 +23,10 @@ impl Place {
     fn new(hosts: &str) -> Place {
         let place = Place { dir: tempfile::tempdir().unwrap(), programs: common::programs() };
         copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("roles"), &place.path("roles"), &place.path(""));
-        place.write("hosts.yml", &format!("all:\n  vars: {{ ansible_connection: local }}\n{hosts}"));
+        place.write(
+            "hosts.yml",
+            &format!("all:\n  vars: {{ ansible_connection: local, etcd_may_clean: false }}\n{hosts}"),
+        );
         place
     }
 
@@ -116,6 +119,8 @@ fn copy(from: &Path, to: &Path, root: &Path) {
                 &format!("{}{directory}", root.display().to_string().trim_end_matches('/')),
             );
         }
+        // Quorate refuses a copy that it recognises as one
+        text = text.replace("The Quorate project", "a test").replace("\netcd_may_clean:", "\netcd_unused:");
         // only root can give files to others
         let owner = |line: &&str| !line.trim().starts_with("owner: ") && !line.trim().starts_with("group: ");
         std::fs::write(target, text.lines().filter(owner).collect::<Vec<_>>().join("\n") + "\n").unwrap();

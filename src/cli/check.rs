@@ -5,7 +5,6 @@
 //! **Invariant:** it only reads files: it connects to no host, and runs no inventory script and no lookup. It reports
 //! only what is certainly wrong, because a false alarm is a defect.
 
-mod copies;
 pub(crate) mod files;
 mod members;
 pub(super) mod names;
@@ -161,7 +160,7 @@ fn check_with_shipped_roles(
     out: &mut Vec<Diag>,
 ) -> Result<(), CommandError> {
     let has_members = project.shared.inventory().group_id("etcd").is_some();
-    if !has_members || super::project::has_copy(&super::project::folder(&shape.inventory)) {
+    if !has_members {
         return Ok(());
     }
     let folder = super::project::shipped_folder()?;
@@ -258,7 +257,6 @@ pub(crate) fn all(paths: &[PathBuf], shape: &CommonArgs) -> Result<Findings, Com
     let roles: BTreeSet<PathBuf> =
         roles.into_iter().map(|role| role.canonicalize().unwrap_or(role)).collect();
     found.roles = roles.len();
-    found.diags.extend(copies::check(&roles));
     if !roles.is_empty() || of(ProjectFileKind::Tasks).next().is_some() {
         let project = common::inspect(shape, None, &mut Vec::new())?;
         let tasks: Vec<TaskEntry> =
@@ -421,9 +419,6 @@ pub(super) fn errors_before_run(project: &Project, books: &[Playbook], tags: &Ta
         }
     }
     let mut found = lint.found;
-    found.extend(copies::errors(
-        &files.iter().filter_map(|(path, _)| Some(files::role_of(path)?.0)).collect(),
-    ));
     sort_and_dedup(&mut found);
     for unknown in found.iter().filter(|diag| diag.code == "W0145") {
         display::err(&unknown.render(project.look.colour));

@@ -30,7 +30,7 @@ const MAX_ORIGINS: usize = 250;
 #[command(
     name = "quorate explain",
     disable_version_flag = true,
-    after_help = "Examples:\n  quorate explain etcd_init playbooks/etcd.yml -l 10.10.10.13\n  quorate explain 10.10.10.13\n  quorate explain 'Write etcd.conf' playbooks/etcd.yml"
+    after_help = "Examples:\n  quorate explain etcd_init etcd.yml -l 10.10.10.13\n  quorate explain 10.10.10.13\n  quorate explain 'Write etcd.conf' etcd.yml"
 )]
 struct Args {
     /// A variable, a host, or a task

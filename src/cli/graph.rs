@@ -102,7 +102,7 @@ fn graph(args: &Args) -> Result<(), CommandError> {
             graph.points().any(|(_, point)| matches!(point, GraphNode::Step(step) if !step.implicit));
         let drawing = Drawing { title, hosts, graph, critical };
         // Quorate's own plays without hosts are for rare cases, such as a rebuild
-        let is_rare = drawing.hosts.is_empty() && !outlines.is_empty() && shipped::is_playbook(&play.file);
+        let is_rare = drawing.hosts.is_empty() && !outlines.is_empty() && shipped::contains(&play.file);
         if shows_outline && has_tasks && !is_rare {
             let outliner = outline::Outliner {
                 compiler: &compiler,

@@ -10,7 +10,7 @@ pub(super) const HELP: &str =
     "quorate: Ansible-style playbooks for the lifecycle of etcd clusters and their clients
 
 Begin:
-  quorate init --bare [FOLDER]  create a project: inventory.yml, ./etcd.yml and ./pgsql.yml
+  quorate init [FOLDER]         create a project: inventory.yml, ./etcd.yml and ./pgsql.yml
   quorate import HOST           write the inventory of a running cluster
   quorate play PLAYBOOK…        run playbooks; ./etcd.yml -t TAG -l HOST does that, too
   quorate sync                  make the cluster and its clients match the inventory

@@ -193,7 +193,7 @@ fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-/// Whether all playbooks have the names of those that `quorate init` writes.
+/// Whether all playbooks have the names of built-in ones.
 fn is_shipped(playbooks: &[String]) -> bool {
     playbooks.iter().all(|path| quorate_vars::shipped::playbooks().any(|name| name == file_name(path)))
 }

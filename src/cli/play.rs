@@ -678,13 +678,15 @@ fn playbook_of_collection(name: &str) -> Option<PathBuf> {
 /// The path of a playbook. If it does not exist, the error suggests similar names there and in `playbooks/`.
 pub(super) fn locate(name: &str, ansible: bool) -> Result<PathBuf, CommandError> {
     let path = PathBuf::from(name);
+    if (!ansible || path.exists())
+        && let Some(path) = super::project::shipped_playbook(&path)?
+    {
+        return Ok(path);
+    }
     if path.exists() {
         return Ok(quorate_playbook::without_detours(path));
     }
     if let Some(path) = playbook_of_collection(name) {
-        return Ok(path);
-    }
-    if !ansible && let Some(path) = super::project::shipped_playbook(&path)? {
         return Ok(path);
     }
     let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));

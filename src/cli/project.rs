@@ -1,11 +1,10 @@
-//! The folder of a project, and where its playbooks come from: from its own copy if it has one, or else from the program.
-//!
-//! **Invariant:** the program's playbooks never run for a project with a copy, which its users may have changed.
+//! The folder of a project, and which playbook a name means there: the project's own, or else the program's.
 //!
 //! Not here: the files in the program (`vars::shipped`).
 
+pub(crate) mod copy;
+
 use super::error::CommandError;
-use crate::cli::etcd::operations::find_playbook;
 use quorate_playbook::diag::Diag;
 use quorate_system::shlex::quote;
 use quorate_vars::shipped;
@@ -30,13 +29,22 @@ pub(crate) fn folder(inventories: &[String]) -> PathBuf {
     own.ancestors().take(3).take_while(is_private).find(is_top).unwrap_or(own).to_path_buf()
 }
 
-/// The folder of the project with the playbooks in `dir`. A copy of the shipped ones has an `ansible.cfg`, and is no project.
+/// The folder of the project with the playbooks in `dir`. The `ansible.cfg` beside copied playbooks marks no project.
 pub(crate) fn folder_of_playbooks(dir: &Path) -> PathBuf {
     let found = folder(&[quorate_playbook::whole_folder(dir).display().to_string()]);
     match found.parent() {
-        Some(above) if found.ends_with("playbooks") && has_copy(above) => above.to_owned(),
+        Some(above) if found.ends_with("playbooks") && copy::is_in(above) => above.to_owned(),
         _ => found,
     }
+}
+
+/// Fails if the project of these inventories has a copy of the roles, or that of the working directory has.
+pub(crate) fn refuse_copy(inventories: &[String]) -> Result<(), Diag> {
+    if crate::cli::etcd::hosted::has_written(inventories) {
+        return Ok(());
+    }
+    copy::refuse(&folder(inventories))?;
+    copy::refuse(&quorate_playbook::whole_folder(Path::new("")))
 }
 
 /// Whether a folder has the usual place of an environment, such as `inventories/prod`.
@@ -62,10 +70,9 @@ pub(crate) fn warn_of_half_an_environment(inventories: &[impl AsRef<Path>]) {
     }
 }
 
-/// Whether a folder has a copy of the playbooks.
-pub(crate) fn has_copy(folder: &Path) -> bool {
-    const SYNC: &str = "etcd-sync.yml";
-    find_playbook(folder, SYNC).is_some_and(|path| !imports_namesake(&path))
+/// The path of a playbook in `playbooks/`, or else in the working directory.
+fn own_playbook(name: &str) -> Option<PathBuf> {
+    [Path::new("playbooks").join(name), PathBuf::from(name)].into_iter().find(|path| path.is_file())
 }
 
 /// Whether a playbook of the project imports the program's one of the same name, as those of `quorate init` do.
@@ -85,7 +92,7 @@ pub(crate) fn full_name(file: &str) -> String {
     format!("{COLLECTION}{}", file.trim_end_matches(".yml").replace('-', "_"))
 }
 
-/// The playbook that a playbook in `dir` imports by such a name: that of the project's copy, or else the program's.
+/// The playbook that a playbook in `dir` imports by such a name.
 pub(super) fn imported_playbook(name: &str, dir: &Path) -> Result<Option<PathBuf>, Diag> {
     if !name.starts_with(COLLECTION) || dir.join(name).exists() {
         return Ok(None);
@@ -95,10 +102,7 @@ pub(super) fn imported_playbook(name: &str, dir: &Path) -> Result<Option<PathBuf
         return Err(unknown.did_you_mean(name, shipped::playbooks().map(full_name)));
     };
 
-    let project = folder_of_playbooks(dir);
-    if has_copy(&project) {
-        return Ok(Some(project.join("playbooks").join(file)));
-    }
+    copy::refuse(&folder_of_playbooks(dir))?;
     shipped::folder()
         .map(|folder| Some(folder.join(file)))
         .map_err(|error| Diag::error("E0101", cannot_unpack(&error)))
@@ -115,24 +119,26 @@ fn cannot_unpack(error: &std::io::Error) -> String {
     )
 }
 
-/// The playbook of the program that a path means which does not exist: `NAME` or `playbooks/NAME`. Timers name the
-/// playbook of an operation by its absolute path in the project.
+/// The playbook of the program that a path means. That is `NAME` or `playbooks/NAME` if it does not exist, and the file
+/// in the program's sources. Timers name the playbook of an operation by its absolute path in the project.
 pub(super) fn shipped_playbook(path: &Path) -> Result<Option<PathBuf>, CommandError> {
     let Some(name) = shipped::playbooks().find(|name| path.ends_with(name)) else { return Ok(None) };
     let parent = path.strip_prefix(".").unwrap_or(path).parent().unwrap_or(Path::new(""));
-    let is_in_project = parent.as_os_str().is_empty()
-        || parent == Path::new("playbooks")
-        || (parent.is_absolute() && name.starts_with("etcd-"));
-    if parent.as_os_str().is_empty() && has_copy(Path::new(".")) && !path.with_extension("yaml").exists() {
-        return Ok(find_playbook(Path::new("."), name));
-    }
 
-    let is_mistyped =
-        path.is_relative() && find_playbook(Path::new("."), name).is_some_and(|own| !imports_namesake(&own));
-    if !is_in_project || is_mistyped || path.with_extension("yaml").exists() || has_copy(parent) {
-        return Ok(None);
-    }
-    Ok(Some(shipped_folder()?.join(name)))
+    let is_meant = if path.exists() {
+        let folder = quorate_playbook::without_detours(quorate_playbook::whole_folder(parent));
+        folder.ends_with("playbooks") && folder.parent().is_some_and(copy::has_sources)
+    } else {
+        let is_in_project = parent.as_os_str().is_empty()
+            || parent == Path::new("playbooks")
+            || (parent.is_absolute() && name.starts_with("etcd-"));
+        let is_mistyped = path.is_relative()
+            && own_playbook(name).is_some_and(|own| !imports_namesake(&own))
+            && !copy::is_in(Path::new("."))
+            && !copy::has_sources(Path::new("."));
+        is_in_project && !is_mistyped && !path.with_extension("yaml").exists()
+    };
+    is_meant.then(|| Ok(shipped_folder()?.join(name))).transpose()
 }
 
 /// The playbook of an operation, as an argument of `quorate play`.
@@ -140,16 +146,7 @@ pub(crate) fn operation_playbook(name: &str, inventories: &[String]) -> Result<P
     if crate::cli::etcd::hosted::has_written(inventories) {
         return Ok(shipped_folder()?.join(name));
     }
-    let here = Path::new(".");
-    if let Some(project) = [here, &folder(inventories)].into_iter().find(|folder| has_copy(folder)) {
-        return find_playbook(project, name).ok_or_else(|| {
-            CommandError::start(format!(
-                "the project's copy of the playbooks has no {name}; nothing was run. Add it: quorate init --update {}",
-                quote(&project.to_string_lossy())
-            ))
-        });
-    }
-    match find_playbook(here, name) {
+    match own_playbook(name) {
         Some(own) if is_for_quorate(&own) => Ok(own),
         // a repository for Ansible may have an etcd-restore.yml that asks nothing
         Some(_) => Ok(shipped_folder()?.join(name)),
@@ -159,13 +156,6 @@ pub(crate) fn operation_playbook(name: &str, inventories: &[String]) -> Result<P
 
 /// Fails if a playbook of the program must not run for the project in this folder.
 pub(super) fn allow_shipped(project: &Path, playbook: &Path) -> Result<(), CommandError> {
-    if has_copy(project) {
-        return Err(CommandError::start(format!(
-            "the inventory belongs to the project in {}, which has its own copy of the playbooks; nothing was run. \
-             Name the playbook by its path in that project",
-            project.display()
-        )));
-    }
     let mut timed =
         ["etcd-backup.yml", "etcd-defrag.yml", "etcd-cert.yml"].iter().map(|name| project.join(name));
     match timed.find(|own| playbook.ends_with("etcd-timer.yml") && own.exists() && !imports_namesake(own)) {

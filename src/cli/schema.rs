@@ -384,7 +384,7 @@ pub(super) fn role_variables() -> Vec<String> {
 /// The schemas of the variables of the shipped roles, from their argument specifications.
 fn variables() -> Map<String, Value> {
     let mut all = Map::new();
-    for (path, text) in crate::cli::etcd::init::PROJECT {
+    for (path, text) in quorate_vars::shipped::PROJECT {
         if !path.ends_with("meta/argument_specs.yml") {
             continue;
         }

@@ -26,7 +26,7 @@ impl ShellUser {
         Self { shared: Arc::downgrade(shared), inventories: shared.options.sources.clone() }
     }
 
-    /// Whether `etcd.yml` is Quorate's in this project, and not a copy from before the tag.
+    /// Whether `etcd.yml` is Quorate's in this project.
     fn has_refresh_tag(&self) -> bool {
         // Hosts that the command line names have no project.
         if !self.inventories.iter().any(|source| Path::new(source).exists()) {
@@ -36,12 +36,7 @@ impl ShellUser {
         let Ok(playbook) = project::operation_playbook(MAIN_PLAYBOOK, &self.inventories) else {
             return false;
         };
-        if shipped::contains(&playbook) {
-            return false;
-        }
-        !playbook.exists()
-            || project::imports_namesake(&playbook)
-            || std::fs::read_to_string(playbook).is_ok_and(|text| text.contains(REFRESH_TAG))
+        !playbook.exists() || project::imports_namesake(&playbook)
     }
 }
 

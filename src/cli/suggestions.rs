@@ -110,7 +110,7 @@ mod tests {
                 assert!(known, "{command}");
                 for playbook in parts.filter(|part| part.starts_with("playbooks/")) {
                     assert!(
-                        crate::cli::etcd::init::PROJECT.iter().any(|(path, _)| *path == playbook),
+                        quorate_vars::shipped::PROJECT.iter().any(|(path, _)| *path == playbook),
                         "{command}"
                     );
                 }

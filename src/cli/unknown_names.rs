@@ -469,15 +469,13 @@ impl<'a> KnownNames<'a> {
         if unused.is_empty() {
             return;
         }
-        // The roles of the first release do not ask whether they may purge.
-        let can_protect = !self.uses("etcd_safeguard") || self.uses("etcd_setup_input");
         let known: BTreeSet<&str> = self.role_variables().iter().map(String::as_str).collect();
 
         let mut of_others = Vec::new();
         for (name, span) in unused {
             let near =
                 known.iter().copied().filter(|known| is_near_miss(&name, known)).collect::<BTreeSet<_>>();
-            if near.is_empty() && can_protect {
+            if near.is_empty() {
                 of_others.push((name, span));
                 continue;
             }
@@ -726,8 +724,7 @@ impl<'a> KnownNames<'a> {
     /// which would take most of the controller's time.
     fn searches_inventory(&self) -> bool {
         !self.project.shared.options.ansible_mode
-            || self.files().iter().any(|file| shipped::is_playbook(&file.path))
-            || self.in_loaded_files("etcd_may_clean")
+            || self.files().iter().any(|file| shipped::contains(&file.path))
     }
 
     /// Warns of variables in the inventory that nothing reads and that are one typo away from a variable that is read.
@@ -861,7 +858,7 @@ fn widens(inventory: &quorate_inventory::Inventory, typed: &str, near: &str) -> 
 /// The error at the inventory's line, if a shipped playbook names a group that is spelt differently there.
 fn misspelt_group(wanted: &str, nearest: &[String], play: Span) -> Option<Diag> {
     let [near] = nearest else { return None };
-    quorate_value::source_of(play.file).filter(|file| shipped::is_playbook(&file.path))?;
+    quorate_value::source_of(play.file).filter(|file| shipped::contains(&file.path))?;
     let is_heading = |line: &str| {
         let rest = line.trim_start().trim_start_matches('[').strip_prefix(near.as_str());
         rest.is_some_and(|rest| rest.starts_with([':', ']']))

@@ -55,8 +55,10 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
 /// Whether it is the playbook of a command such as `restore`. Each variable of the roles is right there: the command reads some
 /// itself, such as those for S3, and none was needed to keep the run small. `etcd.yml` rebuilds the cluster unless it is told not to.
 fn is_operation(book: &Playbook) -> bool {
+    let has_its_name =
+        |path: &Path| shipped::playbooks().any(|name| name != "etcd.yml" && path.ends_with(name));
     super::play::locate(&book.path, false)
-        .is_ok_and(|path| shipped::is_playbook(&path) && !path.ends_with("etcd.yml"))
+        .is_ok_and(|path| has_its_name(&path) && project::is_for_quorate(&path))
 }
 
 fn unread_variable(name: &str) -> String {

@@ -68,7 +68,7 @@ impl Site {
             project: TempDir::new().expect("a folder"),
         };
         site.lab.up(&hosts, &UpOptions::default(), &mut |_| ()).expect("hosts that boot");
-        site.here(r#"cp -r "$SOURCE/playbooks" "$SOURCE/roles" "$SOURCE/ansible.cfg" ."#);
+        site.here(r#"cp "$SOURCE/ansible.cfg" ."#);
         site
     }
 

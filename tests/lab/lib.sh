@@ -10,12 +10,12 @@ long=${QUORATE_LAB_LONG:-}
 gate=${QUORATE_LAB_GATE:-}
 passed=0; failed=0; flaky=0; skipped=0
 
-workplace() { # workplace NAME: a folder with the shipped playbooks, left behind as it is entered; the lab's name
+workplace() { # workplace NAME: a folder for a project, left behind as it is entered; the lab's name
   lab=${LAB:-}$1$$; work=$(mktemp -d)
   [ -x "$quorate" ] || (cd "$here" && cargo build --locked) || exit 1
   [ -x "$chaos" ] || (cd "$here" && cargo build --locked -q -p quorate-chaos) || exit 1
   trap leave EXIT
-  cp -r "$here/playbooks" "$here/roles" "$here/ansible.cfg" "$work/"
+  cp "$here/ansible.cfg" "$work/"
   cd "$work" || exit 1
 }
 leave() {

@@ -51,5 +51,5 @@
         that: etcd_trial.refusal | default('') == ''
         fail_msg: >-
           {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') | trim('.') }}. Nothing was changed. Correct the variable that
-          sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
+          sets this value (etcd_extra_config, or another one of `quorate doc -t role etcd`)
         quiet: true

@@ -66,7 +66,7 @@
     that: etcd_trial.refusal | default('') == ''
     fail_msg: >-
       {{ inventory_hostname }}: etcd does not start with the new configuration: {{ etcd_trial.refusal | default('') | trim('.') }}. /etc/etcd/etcd.conf was not changed, and no
-      member has restarted. Correct the variable that sets this value (etcd_extra_config, or another one in roles/etcd/defaults/main.yml)
+      member has restarted. Correct the variable that sets this value (etcd_extra_config, or another one of `quorate doc -t role etcd`)
     quiet: true
 
 - name: Note the configuration that the member runs with

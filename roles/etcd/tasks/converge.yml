@@ -22,8 +22,6 @@
     show: "{{ etcd_request.show | default(omit) }}"
     pause: "{{ etcd_request.pause | default(omit) }}"
   register: etcd_next
-  vars:
-    etcd_keeps_patroni: true    # for the preview: steps/restore keeps the present settings of Patroni
   any_errors_fatal: true
 
 - name: Check the hosts before the preview offers a restore

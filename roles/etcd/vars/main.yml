@@ -18,7 +18,6 @@ etcd_endpoints: "{{ lookup('quorate.etcd', 'endpoints') }}"
 etcd_learners: "{{ lookup('quorate.etcd', 'learners') }}"
 etcd_expected: "{{ lookup('quorate.etcd', 'expected') }}"    # `expect` of etcd_health for this host's member
 etcd_clientless: "{{ lookup('quorate.etcd', 'clientless') }}"    # hosts that clients must not use
-etcd_avoids_learners: true    # tells this role from copies of 0.6.0 and before, whose clients get a member before its promotion
 etcd_admins: "{{ lookup('quorate.etcd', 'admins') }}"    # they get etcdctl's environment, too
 etcd_own_admins: "{{ lookup('quorate.etcd', 'own_admins') }}"    # the same on etcd_speaker, and none on other hosts
 etcd_postgres: "{{ lookup('quorate.etcd', 'postgres') }}"
@@ -109,9 +108,6 @@ etcd_new: "{{ etcd_setup.founds }}"    # the run creates a cluster, and does not
 # Old data is moved beside the data directory, with a suffix. A mount point (or a symlink to one) cannot be renamed: there, old data
 # is moved to the folder `.aside` inside.
 etcd_beside: "{{ etcd_on_host.aside | default('', true) or etcd_data }}"
-# These tell this role from copies of earlier releases, which move the whole directory, and leave a log in wal-dir behind.
-etcd_spares_strangers: true
-etcd_moves_log: true
 
 # ── The member's process ────────────────────────────────────────────────────────────────────────────────────
 etcd_runner: "{{ lookup('quorate.etcd', 'runtime') }}"    # what tasks have to know about etcd_runtime

@@ -27,7 +27,7 @@
     name: etcd_preflight
     tasks_from: room
   vars:
-    etcd_room: "{{ lookup('quorate.etcd', 'defrag').writes }}"
+    etcd_room: "{{ lookup('quorate.etcd', 'defrag_bytes') }}"
     etcd_room_for: defragmenting the store
   when: etcd_runner.has_host and etcd_room | int > 0
 

@@ -64,6 +64,10 @@ impl LoaderEnv for ProjectEnv {
         crate::cli::project::imported_playbook(name, dir)
     }
 
+    fn admit_role(&self, used: &quorate_playbook::playbook::RoleUse) -> Result<(), Diag> {
+        crate::cli::project::copy::refuse_role(used)
+    }
+
     fn hash_behaviour(&self) -> quorate_inventory::HashBehaviour {
         self.shared.upgrade().map(|shared| shared.settings.hash_behaviour()).unwrap_or_default()
     }

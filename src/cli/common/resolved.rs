@@ -66,7 +66,13 @@ impl Resolved {
             }
             _ => shipped::are_used().then(|| project::folder(&sources)),
         };
-        let mut own_roles = roles_of_copy(&playbook_dir).filter(|_| !project::has_copy(&cwd));
+        if playbook.is_some_and(|path| shipped::playbooks().any(|name| path.ends_with(name))) {
+            let of_playbook = project.as_deref().map_or(Ok(()), project::copy::refuse);
+            of_playbook
+                .and_then(|()| project::refuse_copy(&sources))
+                .map_err(|diag| CommandError::from_diag(&diag, false))?;
+        }
+        let mut own_roles = None;
         let playbook_dir = match (&project, playbook) {
             (Some(project), Some(playbook)) if shipped::contains(playbook) => {
                 project::allow_shipped(project, playbook)?;
@@ -179,12 +185,6 @@ pub(in crate::cli) fn own_inventory(folder: &Path) -> Vec<String> {
         SettingSource::File(file) if file.parent() == Some(folder) => settings.list("DEFAULT_HOST_LIST"),
         _ => Vec::new(),
     }
-}
-
-/// The roles of a project's copy of the playbooks, for commands that run in another folder, without its `ansible.cfg`.
-fn roles_of_copy(playbook_dir: &Path) -> Option<PathBuf> {
-    let top = if playbook_dir.ends_with("playbooks") { playbook_dir.parent()? } else { playbook_dir };
-    Some(top.join("roles")).filter(|roles| roles.join("etcd_sync").is_dir())
 }
 
 /// An inspection also finds the roles of a project that has to be installed before it runs.

@@ -344,9 +344,8 @@
   etcd_release: {version: 3.5.21, machine: x86_64, cache: files/etcd}
 - name: Check that these settings exist in this release
   etcd_settings: {settings: {max-txn-ops: 200}, version: 3.5.21}
-- name: Compare the cluster with the inventory
-  etcd_plan:
-  register: difference
+- name: Show the steps that bring the cluster in line with the inventory
+  etcd_plan: {request: sync, show: true}
 - name: Create a data directory from a snapshot
   etcd_restore:
     snapshot: /var/tmp/etcd.db

@@ -4,7 +4,6 @@
 //!
 //! The files in which clients have endpoints are those of the role `etcd_clients`.
 
-use super::init;
 use futures::future::join_all;
 use quorate_connect::{ConnectError, ConnectStage};
 use quorate_etcd::{ClusterSpec, MemberRole, Observation};
@@ -113,7 +112,10 @@ pub(super) async fn of_hosts(
 /// Patterns of the files in which clients on these hosts have endpoints, from the variables of the role `etcd_clients`.
 fn patterns(guard: &EtcdContext, hosts: &[String]) -> Vec<String> {
     let defaults = "roles/etcd_clients/defaults/main.yml";
-    let text = init::PROJECT.iter().find(|(path, _)| *path == defaults).map_or("", |(_, text)| *text);
+    let text = quorate_vars::shipped::PROJECT
+        .iter()
+        .find(|(path, _)| *path == defaults)
+        .map_or("", |(_, text)| *text);
     let parsed = quorate_yaml::parse(text, FileId::default()).map(|document| document.root.to_value());
     let Ok(Value::Dict(defaults)) = parsed else { return Vec::new() };
     let mut files = BTreeSet::new();

@@ -11,6 +11,14 @@ use quorate_value::{Dict, Span};
 use std::collections::HashSet;
 use std::sync::Arc;
 
+/// Loads the project for a command that works on its clusters without a playbook.
+pub(super) fn project(shape: &crate::cli::common::CommonArgs) -> Result<Project, CommandError> {
+    let project = crate::cli::common::project(shape, None, false, (&[], &[]))?;
+    crate::cli::project::refuse_copy(&project.shared.options.sources)
+        .map_err(|diag| CommandError::from_diag(&diag, project.look.colour))?;
+    Ok(project)
+}
+
 /// A cluster, and the variables that these commands need.
 pub(crate) struct ConfiguredCluster {
     pub(crate) cluster: Cluster,

@@ -10,7 +10,7 @@
 mod examine;
 
 use super::clusters::{self, ConfiguredCluster};
-use super::{hosted, operations};
+use super::hosted;
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::cli::status;
@@ -71,9 +71,7 @@ pub(crate) fn main(args: &[String]) -> u8 {
 
 /// The project of this folder, or one that has only these hosts.
 pub(super) fn project(shape: &CommonArgs, hosts: &[String]) -> Result<Project, CommandError> {
-    let playbook = operations::find_playbook(Path::new("."), "etcd-check.yml");
-    let has_inventory =
-        playbook.is_some() || !shape.inventory.is_empty() || Path::new("inventory.yml").exists();
+    let has_inventory = !shape.inventory.is_empty() || Path::new("inventory.yml").exists();
     if hosts.is_empty() && !has_inventory && !Path::new("ansible.cfg").exists() {
         return Err(CommandError::usage(
             "no host was given, and this folder has no project: quorate doctor HOST [-u USER]",
@@ -83,7 +81,7 @@ pub(super) fn project(shape: &CommonArgs, hosts: &[String]) -> Result<Project, C
     if !has_inventory && !hosts.is_empty() {
         shape.inventory.push(format!("{},", hosts.join(",")));
     }
-    common::project(&shape, playbook.as_deref(), false, (&[], &[]))
+    super::clusters::project(&shape)
 }
 
 /// Examines the clusters of these hosts for another command.

@@ -8,7 +8,7 @@
 
 mod call;
 
-use super::{clusters, operations};
+use super::clusters;
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::cli::status;
@@ -20,7 +20,6 @@ use quorate_looking::reach::{ClusterConnections, Fallback};
 use quorate_report::display;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Read as _};
-use std::path::Path;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
@@ -118,8 +117,7 @@ fn etcdctl(mut shape: CommonArgs, words: &[String]) -> Result<u8, CommandError> 
     };
     let call = Call::of(words, ask)?;
     shape.become_ = true;
-    let playbook = operations::find_playbook(Path::new("."), "etcd.yml");
-    let project = common::project(&shape, playbook.as_deref(), false, (&[], &[]))?;
+    let project = super::clusters::project(&shape)?;
     super::theirs::adapt(&project)?;
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {

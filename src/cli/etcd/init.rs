@@ -1,32 +1,31 @@
-//! `quorate init`: creates a project for a new cluster, with an inventory, playbooks, roles and a configuration.
+//! `quorate init`: creates a project for a new cluster: an inventory, and two playbooks that import the program's.
 //!
-//! In: flags, or answers at a terminal. Out: the files of `templates/`, and a copy of the playbooks and roles.
+//! In: flags, or answers at a terminal. Out: the files of `templates/`, `etcd.yml` and `pgsql.yml`.
 //!
-//! **Invariant:** no existing file is changed. If one of the files to write exists, nothing is written; only an existing
-//! `README.md` is simply kept. For `--update`, see [`update`]; for `--bare` in a project with a copy, [`bare`].
+//! **Invariants.** No existing file is changed. Each file is written whole or not at all, so the same command finishes what
+//! a full disk has stopped.
+//!
+//! Not here: what it does in a project with a copy of the roles ([`removal`]).
 
-mod bare;
-mod update;
-
-pub(crate) use update::{copied_from_this_release, release_of_copy};
-
-pub(crate) use quorate_vars::shipped::PROJECT;
-pub(super) use update::note as update_note;
+mod removal;
 
 use crate::cli::error::CommandError;
+use crate::cli::project;
 use clap::Parser;
 use quorate_report::display;
 use quorate_system::shlex::quote;
-use std::collections::BTreeMap;
-use std::io::{BufRead as _, IsTerminal as _};
+use quorate_vars::shipped;
+use std::fs::Permissions;
+use std::io::{BufRead as _, IsTerminal as _, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// Create a project: the inventory of a cluster, with the playbooks and roles that run it.
+/// Create a project: the inventory of a cluster, with ./etcd.yml and ./pgsql.yml.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate init",
     disable_version_flag = true,
-    after_help = "templates/NAME in the project replaces the shipped template of that name. `quorate doc --template etcd.conf.j2` prints an original.\n\nExamples:\n  quorate init\n  quorate init --bare\n  quorate init --bare inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin\n  quorate init --update"
+    after_help = "templates/NAME in the project replaces the shipped template of that name. `quorate doc --template etcd.conf.j2` prints an original.\n\nIn a project with a copy of Quorate's roles, the command removes the unchanged files of that copy, moves edited templates to templates/, and lists your other edits.\n\nExamples:\n  quorate init\n  quorate init inventories/prod --host db1,db2,db3\n  quorate init site --host 10.10.10.10,10.10.10.11,10.10.10.12\n  quorate init site --cluster etcd-prod --host db1.example.com --user admin"
 )]
 struct Args {
     /// Folder of the project; created if it does not exist. Without --host, an existing inventory.yml is kept
@@ -41,11 +40,8 @@ struct Args {
     /// User to log in as
     #[arg(short, long, value_name = "USER")]
     user: Option<String>,
-    /// Give an existing project the playbooks and roles of this release. Files that you have changed stay, and are listed
-    #[arg(long, conflicts_with_all = ["host", "cluster", "user"])]
-    update: bool,
-    /// Write no copy of the playbooks and roles, and remove an unchanged one. They then come from the program, so each upgrade brings its fixes
-    #[arg(long, conflicts_with = "update")]
+    /// In a folder that has other files, write no ansible.cfg, README.md or playbooks beside a new inventory
+    #[arg(long)]
     bare: bool,
 }
 
@@ -70,20 +66,87 @@ struct InventoryValues {
 }
 
 fn init(args: Args) -> Result<(), CommandError> {
-    if args.update {
-        return update::update(&args.folder).map(|report| display::out(&report));
+    let folder = args.folder.as_path();
+    if project::copy::is_in(folder) {
+        return end_copy(&args);
     }
-    if args.bare && args.host.is_empty() && update::has_copied_files(&args.folder) {
-        return bare::remove_copy(&args.folder).map(|report| display::out(&report));
+
+    // `quorate import` writes such an inventory
+    let keeps_inventory = args.host.is_empty() && folder.join(INVENTORY).is_file();
+    let site = if keeps_inventory { None } else { Some(inventory_values(&args)?) };
+    let text = site.as_ref().map(inventory);
+    let path = folder.join(INVENTORY);
+    if text.as_ref().is_some_and(|text| path.symlink_metadata().is_ok() && !has_text(&path, text)) {
+        return Err(CommandError::start(format!(
+            "`{}` already exists; nothing was written. Choose another folder, or leave --host out to keep that inventory",
+            path.strip_prefix("./").unwrap_or(&path).display()
+        )));
     }
+
+    // Ansible would run an executable file in the folder of an environment as an inventory script.
+    let is_environment = project::is_environment(folder);
+    let spares_repository = args.bare && has_other_files(folder);
+    let files = match (is_environment, spares_repository) {
+        (false, false) => project_files(),
+        (false, true) if keeps_inventory => entry_points(),
+        _ => Vec::new(),
+    };
+    write_missing(folder, files.into_iter().chain(text.map(|text| (INVENTORY, text))))?;
+
+    let (cd, option) = way_to_project(folder);
+    let Some(site) = site else {
+        display::out(&format!(
+            "inventory.yml needs no other files: the playbooks and roles come from the program.\n\n{}",
+            next_looks(&cd, &option)
+        ));
+        return Ok(());
+    };
+    let mut lines = vec![format!(
+        "Created inventory.yml (cluster {}, {}). Change inventory.yml as you like.",
+        site.cluster,
+        crate::cli::check::count(site.hosts.len(), "host")
+    )];
+    if spares_repository && !is_environment {
+        lines.push(
+            "The folder has other files, so it gets no playbooks. The commands below use the built-in ones."
+                .into(),
+        );
+    }
+    if let size = site.hosts.len()
+        && size.is_multiple_of(2)
+    {
+        lines.push(format!(
+            "\n{size} members tolerate no more failures than {}: use an odd number of hosts.",
+            size - 1
+        ));
+    }
+    let commands = first_commands(if is_environment { Path::new(".") } else { folder }, &option);
+    display::out(&format!("{}\n\nnext:\n{cd}{commands}", lines.join("\n")));
+    Ok(())
+}
+
+/// Turns a project with a copy of the roles into a small one.
+fn end_copy(args: &Args) -> Result<(), CommandError> {
+    if !args.host.is_empty() {
+        let project = quorate_playbook::whole_folder(&args.folder);
+        return project::copy::refuse(&project).map_err(|diag| CommandError::from_diag(&diag, false));
+    }
+
+    let report = removal::remove_copy(&args.folder)?;
+    write_missing(&args.folder, project_files())?;
+    let (cd, option) = way_to_project(&args.folder);
+    display::out(&format!("{report}\n\n{}", next_looks(&cd, &option)));
+    Ok(())
+}
+
+/// The values from the flags, or else from the terminal.
+fn inventory_values(args: &Args) -> Result<InventoryValues, CommandError> {
     let mut site = InventoryValues {
         cluster: args.cluster.clone().unwrap_or_default(),
-        hosts: args.host,
-        user: args.user,
+        hosts: args.host.clone(),
+        user: args.user.clone(),
     };
-    // `quorate import` writes such an inventory
-    let has_inventory = site.hosts.is_empty() && args.folder.join(INVENTORY).is_file();
-    if site.hosts.is_empty() && !has_inventory {
+    if site.hosts.is_empty() {
         if !std::io::stdin().is_terminal() {
             return Err(CommandError::usage(
                 "no hosts were given: pass --host HOST,HOST,HOST, or run the command in a terminal to be asked for them",
@@ -95,110 +158,46 @@ fn init(args: Args) -> Result<(), CommandError> {
         site.cluster = "etcd".into();
     }
     validate(&site)?;
-    let mut files = Vec::from_iter((!has_inventory).then(|| (PathBuf::from(INVENTORY), inventory(&site))));
-    let is_environment = args.bare && crate::cli::project::is_environment(&args.folder);
-    let is_new = !is_environment
-        && args
-            .folder
-            .read_dir()
-            .map_or(true, |entries| entries.flatten().all(|entry| entry.file_name() == ".git"));
-    // an existing repository keeps its settings
-    if is_new || !args.bare {
-        files.insert(0, ("ansible.cfg".into(), CONFIGURATION.into()));
+    Ok(site)
+}
+
+fn has_text(path: &Path, text: &str) -> bool {
+    std::fs::read(path).is_ok_and(|present| present == text.as_bytes())
+}
+
+/// Whether a folder has more than an earlier attempt of this command has written.
+fn has_other_files(folder: &Path) -> bool {
+    let own = project_files();
+    let is_own = |path: &Path| own.iter().any(|(name, text)| path.ends_with(name) && has_text(path, text));
+    let mut paths = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.any(|path| !path.ends_with(".git") && !is_own(&path))
+}
+
+/// The line that changes to the project's folder, and the option that selects its inventory there. Each may be empty.
+fn way_to_project(folder: &Path) -> (String, String) {
+    let name = folder.to_string_lossy();
+    if project::is_environment(folder) {
+        return (String::new(), format!(" -i {}", quote(&name)));
     }
-    if !args.bare {
-        update::refuse_own_roles(&args.folder)?;
-        files.extend(copy());
-    }
-    if has_inventory && !crate::cli::project::has_copy(&args.folder) {
-        // a project without a copy has some of them already
-        files.retain(|(path, text)| {
-            !std::fs::read(args.folder.join(path)).is_ok_and(|old| old == text.as_bytes())
-        });
-    }
-    let existing: Vec<String> = files
-        .iter()
-        .map(|(path, _)| args.folder.join(path))
-        .filter(|path| path.symlink_metadata().is_ok())
-        .map(|path| path.strip_prefix("./").unwrap_or(&path).display().to_string())
-        .collect();
-    if let Some(first) = existing.first() {
-        let more = if existing.len() > 1 { ", and so do other files" } else { "" };
-        let update = if args.folder.join("playbooks/etcd.yml").exists() {
-            ", or update this project's playbooks and roles with --update"
-        } else if args.bare || args.folder.join(INVENTORY).exists() {
-            ""
-        } else {
-            ", or write only an inventory with --bare"
-        };
-        return Err(CommandError::start(format!(
-            "`{first}` already exists{more}; nothing was written. Choose another folder{update}"
-        )));
-    }
-    for (path, text) in &files {
-        write(&args.folder.join(path), text)?;
-    }
-    // Ansible would run an executable file in the folder of an environment as an inventory script.
-    if is_new || !args.bare || (has_inventory && !is_environment) {
-        write_entry_points(&args.folder)?;
-    }
-    let readme = args.folder.join(README);
-    if (is_new || !args.bare) && readme.symlink_metadata().is_err() {
-        write(&readme, &shipped()[README])?;
-    }
-    let cd = if args.folder == Path::new(".") || is_environment {
-        String::new()
-    } else {
-        format!("  cd {}\n", quote(&args.folder.to_string_lossy()))
-    };
-    let has_own_settings = args.bare
-        && !is_new
-        && std::fs::read(args.folder.join("ansible.cfg")).is_ok_and(|text| text != CONFIGURATION.as_bytes());
-    let option = match (is_environment, has_own_settings) {
-        (true, _) => format!(" -i {}", quote(&args.folder.to_string_lossy())),
-        (false, true) => " -i inventory.yml".to_owned(),
-        (false, false) => String::new(),
-    };
-    if has_inventory {
-        let done = if args.bare {
-            "inventory.yml needs no other files: the playbooks and roles come from the program"
-        } else {
-            "Created playbooks and roles for inventory.yml"
-        };
-        display::out(&format!(
-            "{done}.\n\nnext:\n{cd}  quorate check{option}        # find mistakes, without connecting to hosts\n  quorate plan sync{option}    # show what would change\n  quorate status{option}       # show the state of the cluster"
-        ));
-        return Ok(());
-    }
-    let only = if args.bare && !is_new && !is_environment {
-        "The folder has other files, so it gets no playbooks. The commands below use the built-in ones.\n"
-    } else {
-        ""
-    };
-    let even = if site.hosts.len().is_multiple_of(2) {
-        format!(
-            "\n{} members tolerate no more failures than {}: use an odd number of hosts.\n",
-            site.hosts.len(),
-            site.hosts.len() - 1
-        )
-    } else {
-        String::new()
-    };
-    display::out(&format!(
-        "Created inventory.yml (cluster {}, {} host{}){}. Change inventory.yml as you like.\n{only}{even}\nnext:\n{cd}{}",
-        site.cluster,
-        site.hosts.len(),
-        if site.hosts.len() == 1 { "" } else { "s" },
-        if args.bare { "" } else { ", playbooks and roles" },
-        first_commands(if is_environment { Path::new(".") } else { &args.folder }, &option),
-    ));
-    Ok(())
+
+    let cd = if folder == Path::new(".") { String::new() } else { format!("  cd {}\n", quote(&name)) };
+    let settings = folder.join("ansible.cfg");
+    let has_own_settings =
+        settings.exists() && !has_text(&settings, CONFIGURATION) && folder.join(INVENTORY).exists();
+    (cd, if has_own_settings { format!(" -i {INVENTORY}") } else { String::new() })
+}
+
+/// The commands for a project whose cluster exists.
+fn next_looks(cd: &str, option: &str) -> String {
+    format!(
+        "next:\n{cd}  quorate check{option}        # find mistakes, without connecting to hosts\n  quorate plan sync{option}    # show what would change\n  quorate status{option}       # show the state of the cluster"
+    )
 }
 
 /// The lines with the commands that create the cluster, for a user in this folder. `option` selects the inventory.
 fn first_commands(folder: &Path, option: &str) -> String {
     let main = folder.join("etcd.yml");
-    let (playbook, create) = if crate::cli::project::is_for_quorate(&main) {
+    let (playbook, create) = if project::is_for_quorate(&main) {
         ("etcd.yml", "./etcd.yml")
     } else if main.exists() || folder.join("playbooks/etcd.yml").exists() {
         // that playbook is another tool's
@@ -216,20 +215,21 @@ fn first_commands(folder: &Path, option: &str) -> String {
     commands.map(|(command, what)| format!("  {command:width$}    # {what}")).join("\n")
 }
 
-/// Writes `etcd.yml` and `pgsql.yml`, each with the usage of the playbook that it imports, unless the folder has its own.
-fn write_entry_points(folder: &Path) -> Result<(), CommandError> {
-    for name in ["etcd.yml", "pgsql.yml"] {
-        let path = folder.join(name);
-        let original = quorate_vars::shipped::PROJECT
-            .iter()
-            .find(|(path, _)| path.strip_prefix("playbooks/") == Some(name));
+/// The names and texts of the files that all projects have beside their inventory.
+fn project_files() -> Vec<(&'static str, String)> {
+    let fixed = [("ansible.cfg", CONFIGURATION), (README, include_str!("../../../templates/README.md"))];
+    fixed.map(|(name, text)| (name, text.to_owned())).into_iter().chain(entry_points()).collect()
+}
+
+/// `etcd.yml` and `pgsql.yml`, each with the usage of the playbook that it imports.
+fn entry_points() -> Vec<(&'static str, String)> {
+    let entry_point = |name: &'static str| {
+        let original =
+            shipped::PROJECT.iter().find(|(path, _)| path.strip_prefix("playbooks/") == Some(name));
         let usage = original.and_then(|(_, text)| text.split_once("---\n")).unwrap_or_default().0;
-        if path.symlink_metadata().is_err() {
-            let import = crate::cli::project::full_name(name);
-            write(&path, &format!("{usage}---\n- ansible.builtin.import_playbook: {import}\n"))?;
-        }
-    }
-    Ok(())
+        (name, format!("{usage}---\n- ansible.builtin.import_playbook: {}\n", project::full_name(name)))
+    };
+    ["etcd.yml", "pgsql.yml"].map(entry_point).into()
 }
 
 fn read_answer(question: &str) -> Result<String, CommandError> {
@@ -284,25 +284,6 @@ fn validate(site: &InventoryValues) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// The paths and texts of a copy of the playbooks and roles, with its manifest.
-fn copy() -> impl Iterator<Item = (PathBuf, String)> {
-    let files = shipped().into_iter().filter(|(path, _)| *path != README);
-    [(update::MANIFEST, update::manifest())].into_iter().chain(files).map(|(path, text)| (path.into(), text))
-}
-
-/// The files that are the same in all projects of a release, by path.
-fn shipped() -> BTreeMap<&'static str, String> {
-    let others = [
-        (".gitignore", include_str!("../../../templates/gitignore")),
-        (README, include_str!("../../../templates/README.md")),
-    ];
-    let text = |path: &str, text: &str| match path {
-        "playbooks/ansible.cfg" => text.replace("../inventories/lab.yml", "../inventory.yml"),
-        _ => text.to_owned(),
-    };
-    PROJECT.iter().chain(&others).map(|(path, written)| (*path, text(path, written))).collect()
-}
-
 const CONFIGURATION: &str = include_str!("../../../templates/ansible.cfg");
 
 fn quoted(host: &str) -> String {
@@ -330,16 +311,30 @@ fn inventory(site: &InventoryValues) -> String {
         .replace("@USER@", &user)
 }
 
-fn write(path: &Path, text: &str) -> Result<(), CommandError> {
-    use std::io::Write as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-    let cannot = |e: std::io::Error| CommandError::start(format!("cannot write {}: {e}", path.display()));
-    if let Some(dir) = path.parent() {
-        std::fs::create_dir_all(dir).map_err(cannot)?;
+/// Writes those of the files that the folder lacks.
+fn write_missing(
+    folder: &Path,
+    files: impl IntoIterator<Item = (&'static str, String)>,
+) -> Result<(), CommandError> {
+    let write = |path: &Path, text: &str| {
+        std::fs::create_dir_all(folder)?;
+        let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
+        let mut file =
+            tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(folder)?;
+        file.as_file_mut().write_all(text.as_bytes())?;
+        file.persist_noclobber(path).map_err(|failure| failure.error)
+    };
+
+    for (name, text) in files {
+        let path = folder.join(name);
+        if path.symlink_metadata().is_err() {
+            write(&path, &text).map_err(|error| {
+                CommandError::start(format!(
+                    "cannot write {}: {error}. Fix that, then run the same command again",
+                    path.display()
+                ))
+            })?;
+        }
     }
-    let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
-    let mut options = std::fs::OpenOptions::new();
-    // an existing file is not overwritten, and a link is not followed
-    let mut file = options.write(true).create_new(true).mode(mode).open(path).map_err(cannot)?;
-    file.write_all(text.as_bytes()).map_err(cannot)
+    Ok(())
 }

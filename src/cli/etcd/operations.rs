@@ -6,13 +6,11 @@
 pub(crate) mod as_job;
 mod table;
 
-use super::{hosted, init, store};
+use super::{hosted, store};
 use crate::cli::common::CommonArgs;
 use crate::cli::error::CommandError;
 use crate::cli::{plan, play, project, short};
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
-use quorate_report::display;
-use std::path::{Path, PathBuf};
 pub(super) use table::duration;
 use table::{Argument, Effect, Flag};
 pub(crate) use table::{OPERATIONS, Operation};
@@ -151,7 +149,6 @@ impl Operation {
         variables.extend(self.sets.iter().copied().map(str::to_owned));
 
         let playbook = self.playbook_for(matches, &given);
-        print_update_note();
         let path = project::operation_playbook(playbook, &shape.inventory)?;
 
         let mut for_timer = Vec::new();
@@ -330,24 +327,6 @@ fn with_inventory<T>(
 ) -> Result<T, CommandError> {
     let shape = CommonArgs { ask_pass: false, ask_become_pass: false, ..shape.clone() };
     store::with_session(&shape, async |session| work(session))
-}
-
-/// Tells the user if the project in the working directory has older playbooks and roles than the program.
-pub(super) fn print_update_note() {
-    if let Some(note) =
-        find_playbook(Path::new("."), "etcd.yml").and_then(|playbook| init::update_note(&playbook))
-    {
-        display::err(&note);
-    }
-}
-
-/// The path of a playbook in `playbooks/` below a folder, or in the folder itself.
-pub(crate) fn find_playbook(dir: &Path, playbook: &str) -> Option<PathBuf> {
-    let places = [dir.join("playbooks").join(playbook), dir.join(playbook)];
-    places
-        .into_iter()
-        .find(|path| path.is_file())
-        .map(|path| path.strip_prefix(".").map_or(path.clone(), Into::into))
 }
 
 #[cfg(test)]

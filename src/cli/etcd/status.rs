@@ -15,7 +15,6 @@ mod show;
 
 use super::client_files::{self, HostAnswers};
 use super::clusters::{self, ConfiguredCluster};
-use super::operations;
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::cli::waiting;
@@ -34,7 +33,6 @@ use quorate_planner::clients::{Clients, Fault, WantedClients};
 use quorate_planner::facts::MemberReport;
 use quorate_planner::{Facts, Finding, Inventory, Reason};
 use quorate_report::display;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// With `--watch`, the files of clients are read at this interval. The members are queried more often.
@@ -102,10 +100,8 @@ struct Watched {
 fn overview(args: &Args) -> Result<u8, CommandError> {
     let mut shape = args.shape.clone();
     shape.become_ = true;
-    let playbook = operations::find_playbook(Path::new("."), "etcd-check.yml");
-    let project = common::project(&shape, playbook.as_deref(), false, (&[], &[]))?;
+    let project = super::clusters::project(&shape)?;
     super::theirs::adapt(&project)?;
-    operations::print_update_note();
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {
         let run = common::silent_run(&project);

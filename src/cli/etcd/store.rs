@@ -2,7 +2,6 @@
 //! and from the second location.
 
 use super::clusters::{self, ConfiguredCluster};
-use super::operations;
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::cli::status;
@@ -39,8 +38,7 @@ pub(super) fn with_session<T>(
     shape: &CommonArgs,
     work: impl AsyncFnOnce(&Session) -> Result<T, CommandError>,
 ) -> Result<T, CommandError> {
-    let playbook = operations::find_playbook(Path::new("."), "etcd-backup.yml");
-    let project = common::project(shape, playbook.as_deref(), false, (&[], &[]))?;
+    let project = super::clusters::project(shape)?;
     super::theirs::adapt(&project)?;
     let runtime = common::runtime()?;
     let done = runtime.block_on(async {

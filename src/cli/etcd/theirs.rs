@@ -29,7 +29,7 @@ const WITHOUT_FILES: [&str; 7] = [
 /// For a run of any playbook.
 pub(crate) fn adapt_for_playbook(project: &Project, playbook: &Path) -> Result<(), CommandError> {
     let name = playbook.file_name().unwrap_or_default().to_string_lossy();
-    if !name.starts_with("etcd-") || !shipped::is_playbook(playbook) {
+    if !name.starts_with("etcd-") || !shipped::contains(playbook) {
         return Ok(());
     }
     if WITHOUT_FILES.contains(&&*name) {

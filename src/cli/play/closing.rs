@@ -34,7 +34,7 @@ pub(super) fn shows_tags(project: &Project, books: &[quorate_run::Playbook]) -> 
     let is_default = project.shared.settings.source("DEFAULT_STDOUT_CALLBACK")
         == &quorate_playbook::settings::SettingSource::Default;
     let mut plays = books.iter().flat_map(|book| &book.plays).peekable();
-    is_default && plays.peek().is_some() && plays.all(|play| quorate_vars::shipped::is_playbook(&play.file))
+    is_default && plays.peek().is_some() && plays.all(|play| quorate_vars::shipped::contains(&play.file))
 }
 
 /// Prints the counts of each host, which scripts look for.

@@ -15,7 +15,7 @@ use quorate_value::{Dict, Value, dict};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Whether a run is such a job. Copies of the playbooks are not, since programs may rely on all of their events.
+/// Whether a run is such a job.
 pub(super) fn is_operation(project: &Project, books: &[Playbook]) -> bool {
     let mut plays = books.iter().flat_map(|book| &book.plays).peekable();
     common::is_under_runner(project)

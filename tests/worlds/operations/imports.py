@@ -53,7 +53,7 @@ def import_our_own(site: Site, operator: Operator) -> None:
     operator.fails(f"import {site.hosts[1]} -o found.yml", "already exists")
     operator.fails(f"import {site.spares[-1]} -o none.yml", "no member of etcd was found")
     expect(not (site.lab.project / "none.yml").exists(), "it has written an inventory without members")
-    far = f"""set -e; mkdir ../far; cp -r playbooks roles ansible.cfg ../far; cd ../far; quorate import {site.client} -o inventory.yml
+    far = f"""set -e; mkdir ../far; cp ansible.cfg ../far; cd ../far; quorate import {site.client} -o inventory.yml
         grep 'etcd_keep: true' inventory.yml; [ "$(stat -c %a files/pki files/pki/etcd/root.key | xargs)" = '700 600' ]
         quorate play playbooks/etcd-sync.yml"""
     if operator.type(far).returncode != 0 or re.search("changed=[1-9]", operator.printed):

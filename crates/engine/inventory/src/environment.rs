@@ -1,8 +1,8 @@
 //! Gives inventories in the same folder, such as `prod.yml` and `staging.yml`, their own keys, passwords and snapshots.
 //!
 //! The first inventory that uses the folder `files` is recorded in `files/.owner`. Another one, with none of the owner's
-//! members, uses `files/env/NAME`. It gets these paths as its weakest variables, so that every copy of the roles, and every
-//! command that runs no role, agrees on them.
+//! members, uses `files/env/NAME`. It gets these paths as its weakest variables, so that the roles, and every
+//! command that runs no role, agree on them.
 //!
 //! **Invariant:** a folder `files` that was used without an owner stays shared.
 

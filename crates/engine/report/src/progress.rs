@@ -4,7 +4,7 @@
 //! such a step, and each message and warning once. Passed checks and skipped tasks get no line. Failures are kept until
 //! the end, since a `rescue` may handle them. For a playbook such as `etcd.yml`, the tasks of a tag share one line.
 //!
-//! **Invariant:** no rule depends on the name of a task or a role, so changed and older roles get the same treatment.
+//! **Invariant:** no rule depends on the name of a task or a role.
 //!
 //! Not here: printing, and waits (`live/short.rs`).
 

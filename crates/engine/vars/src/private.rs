@@ -1,6 +1,4 @@
 //! Keeps the keys, passwords and snapshots that the roles write on the controller out of git.
-//!
-//! The program does this, not a task, so that it also holds for a project with an older copy of the roles.
 
 use super::{TaskScope, render};
 use quorate_value::{Str, str_of};

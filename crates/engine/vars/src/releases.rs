@@ -3,8 +3,8 @@
 //! In: the setting `ansible_release`; without it, the controller's ansible-core and the project's `requires_ansible`.
 //! Out: whether a [`Change`] applies, and at most one warning for each.
 //!
-//! **Invariant:** only the setting changes results, so that all controllers agree. Quorate's own playbooks and roles, and
-//! copies of them, always follow [`Release::USUAL`], for which they are written.
+//! **Invariant:** only the setting changes results, so that all controllers agree. Quorate's own playbooks and roles
+//! always follow [`Release::USUAL`], for which they are written.
 //!
 //! Not here: the table of changes (`settings/release.rs`), the comparison of a template's results (`render`).
 

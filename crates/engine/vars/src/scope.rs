@@ -49,7 +49,7 @@ pub struct PlayVars {
     pub absences: RwLock<HashMap<Arc<str>, usize>>,
     /// The folder of the playbook file.
     pub dir: PathBuf,
-    /// Whether the playbook is one of Quorate's, or a project's copy of one.
+    /// Whether the playbook is one of Quorate's.
     pub(super) is_of_quorate: bool,
     /// Whether mappings of different levels are merged.
     pub hash_behaviour: HashBehaviour,
@@ -89,7 +89,7 @@ impl PlayVars {
             ),
             vars: play.vars.clone(),
             hash_behaviour: play.hash_behaviour,
-            is_of_quorate: super::shipped::is_playbook(&play.file),
+            is_of_quorate: super::shipped::contains(&play.file),
             dependency_names: {
                 let direct: Vec<&Arc<RoleUse>> = play
                     .roles

@@ -1,4 +1,4 @@
-//! The playbooks and roles in the program, for projects that have no copy of them.
+//! The playbooks and roles in the program.
 //!
 //! They are unpacked into the user's cache, so that they are loaded, and named in errors, like any other files. The roles
 //! are beside the playbooks there, so a role of the user's with the same name is never taken for one of them.
@@ -23,15 +23,9 @@ pub fn playbooks() -> impl Iterator<Item = &'static str> {
     files.filter(|name| name.ends_with(".yml"))
 }
 
-/// Whether a file is one of the playbooks, here or in a project's copy of them.
-pub fn is_playbook(file: &Path) -> bool {
-    playbooks().any(|name| file.ends_with(name)) && file.with_file_name("etcd-sync.yml").exists()
-}
-
-/// Whether a role is one of these, or a project's copy of one. The first release names no author, and a team may have
-/// entered its own, so the role that can purge a cluster is also known by the variable that decides about that.
+/// Whether a role is one of these.
 pub fn is_role(used: &quorate_playbook::playbook::RoleUse) -> bool {
-    used.role.is_of_quorate || used.vars.contains_key("etcd_may_clean")
+    used.role.is_of_quorate
 }
 
 /// Whether this process uses the files.

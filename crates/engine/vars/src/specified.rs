@@ -1,8 +1,8 @@
 //! Gives each variable of the shipped roles the type that its `meta/argument_specs.yml` declares.
 //!
 //! Ansible validates a converted copy of a role's arguments, and leaves the original to the tasks. So `y` passes as a
-//! boolean, and `| bool` then reads it as false. Here the value is converted whenever it is read, which also reaches
-//! projects with an older copy of the roles. The templates of other playbooks see the value as it is written.
+//! boolean, and `| bool` then reads it as false. Here the value is converted whenever it is read.
+//! The templates of other playbooks see the value as it is written.
 //!
 //! **Invariant:** a cluster may be purged only by values that allowed it in every release.
 

@@ -23,8 +23,7 @@ const PATIENCE: Patience =
 
 /// The planner's commands are for users of Quorate's playbooks, so elsewhere a refusal stays as it is.
 fn may_ask(context: &EtcdContext) -> bool {
-    !context.run.is_interrupted()
-        && (quorate_vars::shipped::are_used() || std::path::Path::new("playbooks/etcd-sync.yml").is_file())
+    !context.run.is_interrupted() && quorate_vars::shipped::are_used()
 }
 
 /// What the planner needs to name the same cures as `status`.

@@ -242,13 +242,8 @@ async fn examine(
         reports.inspect(|it| it.note(asked, &answer));
         answer
     };
-    let Reading::Seen(mut facts) = answer else { return answer };
+    let Reading::Seen(facts) = answer else { return answer };
 
-    // a copy of the roles of an earlier release cannot start a new member in a unit of others
-    let ability = if facts.next_start.has_separate_log { "etcd_moves_log" } else { "etcd_keeps_unit" };
-    if scope.lookup("etcd_operator").is_some() && scope.lookup(ability).is_none() {
-        facts.next_start.peer = None;
-    }
     Reading::Seen(match cluster.spec.members.iter().find(|it| it.host == host) {
         Some(member) => placed(facts, &member.peer),
         None => facts,

@@ -19,9 +19,6 @@ linked::submit!(Extension {
         ("quorate.etcd", role::compute),
         ("quorate.command", |_, call, _| Ok(vec![command(call).to_string().into()])),
         ("quorate.etcd_setup", |scope, call, _| decisions::setup(scope, call)),
-        ("quorate.etcd_arrival", |_, call, _| decisions::arrival(call)),
-        ("quorate.etcd_departure", |_, call, _| decisions::departure(call)),
-        ("quorate.etcd_recovery", |_, call, _| decisions::recovery(call)),
     ],
     prepare: unpack_keys,
 });

@@ -5,7 +5,7 @@
 use quorate_run::task::TaskFailure;
 use quorate_vars::TaskScope;
 
-/// Fails if an edited copy of the roles has left one of them undefined.
+/// Fails if one of them is not defined.
 pub(crate) fn require(scope: &TaskScope, names: &[&str]) -> Result<(), TaskFailure> {
     match names.iter().find(|name| scope.lookup(name).is_none()) {
         Some(name) => Err(TaskFailure::action(quorate_role::inputs::missing(name))),

@@ -11,7 +11,6 @@ mod operation;
 mod pigsty;
 pub(crate) mod ports;
 mod preparation;
-mod released;
 mod removal;
 mod removed_host;
 mod request;
@@ -37,17 +36,16 @@ pub async fn plan(
     operations: &Operations,
 ) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
-    match session.args.nonempty("request") {
-        None => released::plan(&mut session).await,
-        Some("verify") => verify::verify(&mut session, guard).await,
-        Some("served") => Box::pin(served::plan(&mut session, guard)).await,
-        Some("begin") => Box::pin(verify::begin_life(&mut session)).await,
-        Some("defrag" | "configure") => Box::pin(turns::plan(&mut session)).await,
-        Some("set") => Box::pin(settings::plan(&mut session)).await,
-        Some("ports") => Box::pin(ports::before_creation(&session)).await,
-        Some("pigsty") => Box::pin(pigsty::write_files(&mut session)).await,
-        Some("move") => staged::urls(&session).await,
-        Some("certificates") => staged::certificates(&session).await,
-        Some(_) => operation::next_step(&mut session, guard, operations).await,
+    match session.args.text("request") {
+        "verify" => verify::verify(&mut session, guard).await,
+        "served" => Box::pin(served::plan(&mut session, guard)).await,
+        "begin" => Box::pin(verify::begin_life(&mut session)).await,
+        "defrag" | "configure" => Box::pin(turns::plan(&mut session)).await,
+        "set" => Box::pin(settings::plan(&mut session)).await,
+        "ports" => Box::pin(ports::before_creation(&session)).await,
+        "pigsty" => Box::pin(pigsty::write_files(&mut session)).await,
+        "move" => staged::urls(&session).await,
+        "certificates" => staged::certificates(&session).await,
+        _ => operation::next_step(&mut session, guard, operations).await,
     }
 }

@@ -38,7 +38,6 @@ mod operations;
 mod pods;
 mod reason;
 mod release;
-pub mod released;
 pub mod remedies;
 pub mod reports;
 mod request;

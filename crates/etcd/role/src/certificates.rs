@@ -184,9 +184,7 @@ pub(crate) fn trust_refusal(vars: &Vars<'_>) -> Result<String> {
         return Ok(String::new());
     }
 
-    // The roles of 0.6.0 and before lack the first variable.
-    let name = if vars.value("etcd_ca_dir")?.is_null() { "pki_dir" } else { "etcd_ca_dir" };
-    let (folder, theirs) = (vars.text(name)?, vars.read::<Paths>("etcd_paths")?.ca);
+    let (folder, theirs) = (vars.text("etcd_ca_dir")?, vars.read::<Paths>("etcd_paths")?.ca);
     let controller = if vars.text("etcd_ca_here")?.is_empty() {
         format!("does not have it: {folder}/ca.crt is missing")
     } else {

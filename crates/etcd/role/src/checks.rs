@@ -209,7 +209,7 @@ pub(crate) fn owner_refusal(vars: &Vars<'_>) -> Result<String> {
 /// With another `wal-dir` in its configuration, a member would start without its log.
 fn log_refusal(vars: &Vars<'_>) -> Result<Option<String>> {
     let there = vars.seen()?.process.wal;
-    let wanted = if vars.flag("etcd_moves_log")? { vars.text("etcd_wal")? } else { String::new() };
+    let wanted = vars.text("etcd_wal")?;
     let usual = format!("{}/member/wal", vars.text("etcd_data")?);
     let [present, next] =
         [&there, &wanted].map(|log| std::path::Path::new(if log.is_empty() { &usual } else { log }));
@@ -217,8 +217,7 @@ fn log_refusal(vars: &Vars<'_>) -> Result<Option<String>> {
         return Ok(None);
     }
     Ok(Some(format!(
-        "{}: its log is in {}, but etcd would look in {}. Nothing was changed. Set `etcd_wal: \"{there}\"` in the inventory, with \
-         the roles of this release",
+        "{}: its log is in {}, but etcd would look in {}. Nothing was changed. Set `etcd_wal: \"{there}\"` in the inventory",
         vars.host()?,
         present.display(),
         next.display()
@@ -227,7 +226,7 @@ fn log_refusal(vars: &Vars<'_>) -> Result<Option<String>> {
 
 /// With other URLs in its configuration, a running member would be lost to clients and members after its next start.
 pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
-    // Copies of the roles of 0.6.0 and before ask nothing else before they write the configuration.
+    // The URLs of a member that another tool has set up say nothing about the inventory's.
     let refusal = owner_refusal(vars)?;
     if !refusal.is_empty() {
         return Ok(refusal);
@@ -247,17 +246,6 @@ pub(crate) fn urls_refusal(vars: &Vars<'_>) -> Result<String> {
         listens.is_empty() || !seen.is_live() || vars.flag("etcd_moving")? || vars.flag("etcd_foreign")?;
     if is_exempt || !vars.setup()?.has_data {
         return Ok(String::new());
-    }
-    // copies of the roles of earlier releases lack this variable
-    if !vars.flag("etcd_keep")?
-        && crate::configuration::keeps_logins(vars)?
-        && !vars.flag("etcd_keeps_logins")?
-    {
-        return Ok(format!(
-            "{}: the roles of this project would turn client-cert-auth on, which locks out clients that log in with a \
-             password. Nothing was changed. Update the roles: quorate init --update",
-            vars.host()?
-        ));
     }
     let (me, own) = (vars.me()?, vars.read::<Listen>("etcd_listen_urls")?);
     let (mine, own) = (vec![me.endpoint, me.peer.clone()], [own.client, own.peer].concat());
@@ -318,11 +306,6 @@ pub(crate) fn restore_refusal(vars: &Vars<'_>) -> Result<String> {
                 "{name} does not exist, and Quorate does not create it for a member that it did not set up"
             ),
             "Put it back, or create it as on the other members, with its certificates",
-        )
-    } else if (unit.contains("apart") || !process.wal.is_empty()) && !vars.flag("etcd_moves_log")? {
-        (
-            "the member has its log in a separate directory, where the old log would stay".to_owned(),
-            "Update the roles: quorate init --update",
         )
     } else if vars.read::<ClusterView>("etcd_before")?.member_at(&other).is_some() {
         (

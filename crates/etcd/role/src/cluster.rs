@@ -179,11 +179,7 @@ pub(crate) fn clientless(vars: &Vars<'_>) -> Result<Vec<String>> {
     let mut unusable =
         [vars.hosts_with(&hosts, "etcd_leaving", flag)?, vars.texts("etcd_learners")?].concat();
     if known.quorum && !vars.flag("etcd_is_purged")? {
-        // The saved plans of earlier releases, and so their roles, have a member that is not promoted yet.
-        let avoids_learners = vars.flag("etcd_avoids_learners")?;
-        let lacks_vote = |member: &Member| {
-            known.member_at(&member.peer).is_none_or(|entry| entry.learner && avoids_learners)
-        };
+        let lacks_vote = |member: &Member| known.member_at(&member.peer).is_none_or(|entry| entry.learner);
         unusable.extend(vars.members()?.into_iter().filter(|(_, it)| lacks_vote(it)).map(|(host, _)| host));
     }
     Ok(unusable)

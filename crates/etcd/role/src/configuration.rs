@@ -7,11 +7,6 @@ use crate::vars::{Result, Vars, is_made_of, unique};
 use quorate_host::marks::Marks;
 use quorate_planner::reports::LiveView;
 use quorate_settings::Settings;
-use quorate_value::quote::shell;
-
-/// The trial of a configuration does not use the lists of members, so a change of them alone needs none.
-const UNLESS_SAME: &str =
-    r#"[ "$(grep -v ^initial- "$1")" != "$(grep -sv ^initial- /etc/etcd/etcd.conf)" ] || exit 0"#;
 
 /// A member compares its data with the others when it starts, and the leader does so every 12 hours. The first two lines
 /// are for etcd up to 3.5, the others for later releases.
@@ -162,8 +157,6 @@ decisions! {
         founds_unit: bool,
         /// The files in /etc/etcd that get the ID of a member which joins by `etcd_setup`.
         id_files: &'static [&'static str],
-        /// For copies of the role from 0.4.0 and before: the command that starts etcd with the new file, for a unit.
-        validate: Option<String>,
         /// True if the member starts when its host boots. For an `etcd_adopted` member, that is left to others.
         enabled: Option<bool>,
     }
@@ -176,21 +169,6 @@ pub(crate) fn conf(vars: &Vars<'_>) -> Result<Conf> {
         (true, false) => &["joined"],
         (true, true) => &["joined", "joining"],
     };
-    let (script, is_own) = (vars.text("etcd_trial_script")?, !vars.flag("etcd_adopted")?);
-    let validate = if is_unit && !script.is_empty() {
-        Some(format!(
-            "sh -c {} sh %s {} {}",
-            shell(&format!("{UNLESS_SAME}\n{script}")),
-            vars.text("etcd_program")?,
-            vars.text("etcd_owner")?
-        ))
-    } else {
-        None
-    };
-    Ok(Conf {
-        founds_unit: setup.founds && is_unit && is_own,
-        id_files,
-        validate,
-        enabled: is_own.then_some(true),
-    })
+    let is_own = !vars.flag("etcd_adopted")?;
+    Ok(Conf { founds_unit: setup.founds && is_unit && is_own, id_files, enabled: is_own.then_some(true) })
 }

@@ -1,4 +1,4 @@
-//! What the fields of `etcd_do` and the other conditions of the roles mean, for `quorate explain` and the manual.
+//! What the fields of `etcd_do` and the other conditions of the roles mean, for `quorate explain`.
 
 use crate::inputs::{Input, input};
 use crate::{certificates, cluster, configuration, process, programs, tasks};

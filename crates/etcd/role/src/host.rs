@@ -106,7 +106,7 @@ pub(crate) fn host_refusal(vars: &Vars<'_>) -> Result<String> {
     let (found, seen) = (vars.read::<Site>("etcd_host")?, vars.seen()?);
     let runs = seen.is_live() && seen.has_process;
     // any other directory would be given to etcd's user
-    let may_share = (found.is_for_etcd || vars.flag("etcd_keep")?) && vars.flag("etcd_spares_strangers")?;
+    let may_share = found.is_for_etcd || vars.flag("etcd_keep")?;
     let (skew, needed) =
         (found.clock.saturating_sub(vars.number("etcd_clock")?), vars.number("etcd_min_free")?);
     let problems = [

@@ -53,10 +53,6 @@ pub enum Source {
     Inventory,
     /// This file below `roles/`, or this playbook.
     File(&'static str),
-    /// The same, but the roles of some releases lack it.
-    NewerFile(&'static str),
-    /// Only the roles of earlier releases.
-    FormerRoles,
 }
 
 /// What a computation does if an [`Input`] is not defined.
@@ -83,7 +79,7 @@ pub fn input(name: &str) -> Option<&'static Input> {
 pub fn missing(name: &str) -> String {
     let setter =
         input(name).map(|input| format!(", which {} has to set,", input.setter())).unwrap_or_default();
-    format!("the variable {name}{setter} is not defined. `quorate check` finds such edits of the roles")
+    format!("the variable {name}{setter} is not defined")
 }
 
 impl Input {
@@ -106,40 +102,8 @@ impl Input {
         match self.source {
             Source::Engine => "Quorate".to_owned(),
             Source::Inventory => "the inventory, or the role's defaults".to_owned(),
-            Source::File(file) | Source::NewerFile(file) => path_in_project(file),
-            Source::FormerRoles => "the roles of earlier releases".to_owned(),
+            Source::File(file) if file.contains('/') => format!("roles/{file}"),
+            Source::File(file) => format!("playbooks/{file}"),
         }
     }
-}
-
-/// Where a project with a copy of the roles has the file of a [`Source`].
-#[must_use]
-pub fn path_in_project(file: &str) -> String {
-    if file.contains('/') { format!("roles/{file}") } else { format!("playbooks/{file}") }
-}
-
-/// The variables that a file of tasks or variables sets, with `register` or as a key that is not null.
-pub fn set_in(text: &str) -> impl Iterator<Item = &str> {
-    entries(text)
-        .filter(|(_, value)| *value != "null")
-        .map(|(key, value)| if key == "register" { value } else { key })
-}
-
-/// Whether a variable is among those.
-#[must_use]
-pub fn is_set_in(text: &str, name: &str) -> bool {
-    set_in(text).any(|found| found == name)
-}
-
-/// The results that a file of tasks registers.
-pub fn registered_in(text: &str) -> impl Iterator<Item = &str> {
-    entries(text).filter(|(key, _)| *key == "register").map(|(_, name)| name)
-}
-
-/// The key and the value of each line that has them.
-fn entries(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.lines().filter_map(|line| {
-        let (key, value) = line.split(" #").next()?.trim().split_once(':')?;
-        Some((key, value.trim().trim_matches(['"', '\''])))
-    })
 }

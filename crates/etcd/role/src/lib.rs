@@ -22,7 +22,6 @@ mod process;
 mod programs;
 mod renewal;
 mod reports;
-mod statefulset;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -40,7 +39,7 @@ pub fn compute(name: &str, variables: &dyn Variables) -> Result<Value, Error> {
         ($($module:ident: $($function:ident)*;)*) => {
             match name {
                 $($(stringify!($function) => serde_json::to_value($module::$function(vars)?)?,)*)*
-                _ => return Err(format!("this release of Quorate does not compute `{name}`, which the role etcd needs").into()),
+                _ => return Err(format!("Quorate does not compute `{name}`").into()),
             }
         };
     }
@@ -54,10 +53,9 @@ pub fn compute(name: &str, variables: &dyn Variables) -> Result<Value, Error> {
         kubernetes: api_servers api_revision kubelet_note;
         monitor: prometheus;
         renewal: renewal present_certificates renewed client_renew_days monitored_certificates expiry_metrics;
-        upkeep: backup_note frees_space etcdctl_users defrag checked_certificates check_failure gone_kept;
+        upkeep: backup_note frees_space etcdctl_users defrag_bytes checked_certificates check_failure gone_kept;
         process: runtime process_name models likes join_flags mark paths ids ctl_image image_of_most tool_image fingerprint unchanged_test;
         programs: on_host machine rpms program_there program download install upgrade given release settings;
-        statefulset: pod statefulset;
         tasks: purpose protection main check dir launch run purge saved;
     }))
 }

@@ -36,8 +36,6 @@ decisions! {
         role: &'static str,
         /// The host that connects to the members. The controller may not be able to resolve the names of pods.
         asked_from: String,
-        /// Copies of earlier roles connect to these pods first. None is needed.
-        pods: Vec<String>,
         /// The command that prints the end of the member's log.
         log: String,
     }
@@ -54,7 +52,6 @@ pub(crate) fn runtime(vars: &Vars<'_>) -> Result<Traits> {
         has_manifest: runtime == Runtime::StaticPod,
         has_host,
         role: if has_host { "etcd" } else { "etcd_pod" },
-        pods: Vec::new(),
         log: runtime.log_command(&host, &if has_host { process_name(vars)? } else { host.clone() }),
         asked_from: if has_host { "localhost".to_owned() } else { host },
     })

@@ -72,11 +72,7 @@ pub(crate) fn rpms(vars: &Vars<'_>) -> Result<Vec<String>> {
 
 /// The package is also used if the release cannot be downloaded (`tasks/fallback.yml`).
 fn is_from_package(vars: &Vars<'_>) -> Result<bool> {
-    if vars.value("etcd_source_missed")?.is_null() {
-        return Ok(vars.text("etcd_source")? == "package");
-    }
-    // Older copies of the role continue after a wrong checksum. Their next download then fails for it.
-    Ok(!vars.of_speaker("etcd_tried.is_damaged")?.is_truthy())
+    Ok(vars.text("etcd_source")? == "package" || !vars.value("etcd_source_missed")?.is_null())
 }
 
 /// Whether a member that has no programs of its own yet gets those of the host's repositories.

@@ -139,31 +139,25 @@ decisions! {
         /// The member is started and enabled. False for a healthy member that runs with its present files, by
         /// `etcd_same`.
         starts: bool,
-        /// The member is the leader in `etcd_cluster_seen`.
-        leads: bool,
         /// This host makes the first member the leader, since `etcd_setup` founds a cluster.
         elects: bool,
         /// An earlier run may have been killed, and have left the Patronis of `etcd_postgres` paused.
         resumes_postgres: bool,
         /// The purge of an earlier cluster may have paused the Patronis of `etcd_postgres`.
         resumes_after_purge: bool,
-        /// The members with `etcd_stale`, the leader last. Released copies of the role do not ask the planner, and
-        /// restart in this order.
+        /// The members with `etcd_stale`. The planner decides the order of their restarts.
         turns: Vec<String>,
     }
 }
 
 pub(crate) fn launch(vars: &Vars<'_>) -> Result<Launch> {
     let (setup, is_speaker) = (vars.setup()?, vars.is_speaker()?);
-    let mut turns = vars.hosts_with(&vars.texts("etcd_here")?, "etcd_stale", flag)?;
-    let leaders = vars.hosts_with(&turns, "etcd_leads", flag)?;
-    turns.sort_by_key(|host| leaders.contains(host));
+    let turns = vars.hosts_with(&vars.texts("etcd_here")?, "etcd_stale", flag)?;
     let resumes = is_speaker && !vars.texts("etcd_postgres")?.is_empty();
     Ok(Launch {
         compares: vars.seen()?.is_live() && setup.has_data,
         starts: vars.read::<Output>("etcd_same")?.stdout != "settled"
             || !vars.entry()?.is_some_and(|it| it.healthy),
-        leads: leads(vars)?,
         elects: is_speaker && setup.founds,
         resumes_postgres: resumes && !setup.founds,
         resumes_after_purge: resumes && setup.founds,
@@ -229,8 +223,6 @@ decisions! {
         /// The run waits until the member of `etcd_seen` no longer answers. Stopping a unit does not stop an etcd that
         /// was started by hand.
         waits: bool,
-        /// For copies of the role from 0.5.0 and before: there is something to move if this path exists.
-        moves: String,
         /// Another member or the snapshot in `etcd_saved` has the data, too, so a later purge may delete it.
         is_saved: bool,
     }
@@ -245,7 +237,6 @@ pub(crate) fn purge(vars: &Vars<'_>) -> Result<Purge> {
         || seen.files.is_none()
         || seen.file("etcd.service").is_some()
         || vars.flag("etcd_removing")? && vars.flag("etcd_keeps_unit")?;
-    let data = vars.text("etcd_data")?;
     let ends_cluster = !hosts.is_empty() && last_copies && vars.observed()?.live;
     Ok(Purge {
         saves: ends_cluster && vars.number("etcd_backup_before")? > 0,
@@ -260,7 +251,6 @@ pub(crate) fn purge(vars: &Vars<'_>) -> Result<Purge> {
         },
         state: if vars.flag("etcd_foreign")? && !vars.flag("etcd_removing")? { "stopped" } else { "absent" },
         waits: seen.is_live(),
-        moves: if vars.text("etcd_beside")? == data { data } else { data + "/member" },
         is_saved: !last_copies || !vars.of_speaker("etcd_saved.dest")?.is_null(),
     })
 }

@@ -343,13 +343,12 @@ fn host_with_another_ca_or_clock_is_refused() {
 }
 
 #[test]
-fn leader_stops_and_restarts_last() {
-    let state = json!({"etcd_seen": {"verdict": "live"}, "hostvars": {"b": {"etcd_stale": true, "etcd_leads": true}, "d": {"etcd_stale": true}}});
+fn leader_stops_last() {
+    let state = json!({"etcd_seen": {"verdict": "live"}, "hostvars": {"b": {"etcd_stale": true}, "d": {"etcd_stale": true}}});
     let whole = json!({"etcd_setup": {"last_copies": true}});
     assert_eq!(compute("purge", &[&running(&[1, 2, 3]), &state, &whole])["stops"], "last");
     assert_eq!(compute("purge", &[&running(&[1, 2, 3]), &state])["stops"], "first");
-    assert_eq!(compute("defrag", &[&running(&[1, 2, 3])])["order"], json!(["a", "d", "b"]));
-    assert_eq!(compute("launch", &[&running(&[1, 2, 3]), &state])["turns"], json!(["d", "b"]));
+    assert_eq!(compute("launch", &[&running(&[1, 2, 3]), &state])["turns"], json!(["b", "d"]));
     assert_eq!(
         compute("purge", &[&json!({"etcd_seen": {"verdict": "absent", "files": {}}})])["stops"],
         "never"
@@ -379,48 +378,6 @@ fn only_api_servers_beside_a_member_may_use_loopback() {
     let counts: Vec<_> =
         servers.as_array().into_iter().flatten().map(|it| it["endpoints"].as_array().map(Vec::len)).collect();
     assert_eq!(counts, [Some(6), Some(3)]);
-}
-
-#[test]
-fn template_of_a_statefulset_joins_in_every_spelling() {
-    let set = |container: &Json, strategy: &str| {
-        let mut container = container.clone();
-        container["volumeMounts"] =
-            json!([{"name": "all", "mountPath": "/data"}, {"name": "own", "mountPath": "/data/etcd/"}]);
-        let set = json!({"spec": {
-            "updateStrategy": {"type": strategy}, "template": {"spec": {"containers": [container]}},
-            "volumeClaimTemplates": [{"metadata": {"name": "all"}}, {"metadata": {"name": "own"}}],
-        }});
-        compute("statefulset", &[&json!({"etcd_pod": "e-0", "etcd_pod_set": {"stdout": set.to_string()}})])
-    };
-    let spellings = |state: &str| {
-        [
-            json!({"command": ["sh", "-c", format!("etcd -initial-cluster-state {state} -name newer")]}),
-            json!({"command": ["etcd", format!("--initial-cluster-state={state}")]}),
-            json!({"command": ["etcd", "--initial-cluster-state"], "args": [state, "--name", "new"]}),
-            json!({"env": [{"name": "ETCD_INITIAL_CLUSTER_STATE", "value": state}]}),
-        ]
-    };
-    for (new, existing) in spellings("new").iter().zip(&spellings("existing")) {
-        assert_eq!(set(new, "OnDelete"), set(existing, "RollingUpdate"));
-        assert_eq!(set(existing, "OnDelete"), json!({"patch": "", "claims": ["own-e-0"], "refusal": ""}));
-    }
-    has(
-        &set(&json!({"command": ["etcd", "--initial-cluster-state=$(STATE)"]}), "OnDelete")["refusal"],
-        "another cluster",
-    );
-}
-
-#[test]
-fn volume_is_deleted_only_if_its_log_is_known_to_be_gone() {
-    let refusal = |rc: i64, stderr: &str| {
-        let dead = json!({"etcd_before": {"members": [{"id": "2", "started": true, "peer_urls": ["https://10.0.0.2:2380"]}]}});
-        compute("pod", &[&dead, &json!({"etcd_pod_data": {"rc": rc, "stderr": stderr}})])["data_refusal"]
-            .clone()
-    };
-    assert_eq!(refusal(1, "ls: /data/etcd/member/wal: No such file or directory"), "");
-    has(&refusal(0, ""), "still has its data");
-    has(&refusal(1, "open /root/.kube/config: No such file or directory"), "it is unknown");
 }
 
 fn slurped(item: &Json, text: &str) -> Json {
@@ -453,8 +410,7 @@ fn all_problems_of_a_host_are_named_at_once() {
         has(&compute("host_refusal", &[&found]), words);
     }
     let in_use = json!({"etcd_host": {"strangers": ["photos"], "is_for_etcd": true}});
-    has(&compute("host_refusal", &[&in_use]), "photos");
-    assert_eq!(compute("host_refusal", &[&in_use, &json!({"etcd_spares_strangers": true})]), "");
+    assert_eq!(compute("host_refusal", &[&in_use]), "");
     let running =
         compute("host_refusal", &[&found, &json!({"etcd_seen": {"verdict": "live", "has_process": true}})]);
     assert!(running.as_str().is_some_and(|it| !it.contains("MiB") && !it.contains("port")), "{running}");

@@ -41,20 +41,11 @@ pub(crate) fn etcdctl_users(vars: &Vars<'_>) -> Result<Users> {
     })
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct Defrag {
-    /// The bytes that this host's member writes to a new file beside the old one; 0 if it does not answer.
-    writes: i64,
-    /// The hosts of the run, the leader last. Only released copies of the role read it.
-    order: Vec<String>,
-}
-
-pub(crate) fn defrag(vars: &Vars<'_>) -> Result<Defrag> {
-    let (cluster, members, mut order) =
-        (vars.read::<ClusterView>("etcd_before")?, vars.members()?, vars.texts("etcd_here")?);
-    let entry = |host: &String| cluster.member_at(&members.get(host)?.peer);
-    order.sort_by_key(|host| entry(host).is_some_and(|it| it.id == cluster.leader));
-    Ok(Defrag { writes: entry(&vars.host()?).map_or(0, |it| it.status.db_in_use), order })
+/// The bytes that this host's member writes to a new file beside the old one when it is defragmented; 0 if it does not answer.
+pub(crate) fn defrag_bytes(vars: &Vars<'_>) -> Result<i64> {
+    let (cluster, members) = (vars.read::<ClusterView>("etcd_before")?, vars.members()?);
+    let entry = members.get(&vars.host()?).and_then(|member| cluster.member_at(&member.peer));
+    Ok(entry.map_or(0, |it| it.status.db_in_use))
 }
 
 /// The certificates whose dates `etcd-check.yml` judges.

@@ -307,7 +307,7 @@ mod tests {
 
     #[test]
     fn flags_set_variables_that_roles_have() {
-        let project: String = crate::cli::etcd::init::PROJECT.iter().map(|(_, text)| *text).collect();
+        let project: String = quorate_vars::shipped::PROJECT.iter().map(|(_, text)| *text).collect();
         for flag in OPERATIONS.iter().flat_map(|operation| operation.flags) {
             let (Effect::Sets(set)
             | Effect::Confirms(set)

@@ -187,12 +187,6 @@ pub(super) fn adapt(project: &Project) -> Result<(), CommandError> {
 pub(super) fn adapt_for_procedure(project: &Project, playbook: &Path) -> Result<(), CommandError> {
     let Some(found) = Found::in_project(project) else { return Ok(()) };
 
-    // Copies of earlier roles do not run the lines, and refuse the members.
-    let has_lines = |roles: &&str| playbook.with_file_name(roles).join("etcd/tasks/pigsty").is_dir();
-    if !["roles", "../roles"].iter().any(has_lines) {
-        return Ok(());
-    }
-
     let lacking_ca = found.lacking_ca().filter(|_| playbook.ends_with("etcd-cert.yml"));
     match found.obstacle(project).or(lacking_ca) {
         Some(why) => Err(CommandError::start(format!("nothing was run: {why}"))),

@@ -59,6 +59,10 @@ pub trait LoaderEnv: Send + Sync {
     fn built_in_playbook(&self, _name: &str, _dir: &Path) -> Result<Option<PathBuf>, Diag> {
         Ok(None)
     }
+    /// Fails if a role must not run. Its tasks are not loaded yet.
+    fn admit_role(&self, _used: &super::RoleUse) -> Result<(), Diag> {
+        Ok(())
+    }
     /// The known names of lookups, for suggestions.
     fn lookup_names(&self) -> Vec<&'static str>;
     /// Registers a folder of modules or plug-ins. Called for each such folder of a role or playbook.

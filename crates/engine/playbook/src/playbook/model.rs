@@ -381,7 +381,7 @@ pub struct Role {
     pub collections: Option<Arc<Vec<String>>>,
     /// `meta/argument_specs.yml` (or in `meta/main.yml`), by entry point.
     pub argument_specs: Dict,
-    /// Whether it is one of Quorate's roles, or a project's copy of one.
+    /// Whether it is one of Quorate's roles.
     pub is_of_quorate: bool,
 }
 

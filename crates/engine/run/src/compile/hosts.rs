@@ -51,7 +51,7 @@ impl PlayCompiler {
         let tags: Vec<String> = play.keywords.tags.iter().map(|tag| tag.as_str().to_owned()).collect();
         tags.iter().any(|tag| tag == "never")
             && !self.tags.selects(&tags)
-            && quorate_vars::shipped::is_playbook(&play.file)
+            && quorate_vars::shipped::contains(&play.file)
     }
 }
 

@@ -91,7 +91,7 @@ impl PlayCompiler {
             search.found.callbacks = callbacks.iter().map(unloaded_callback).collect();
         }
         // An operation on a cluster has to work in any folder at night, and it reads no cached facts.
-        if !plays.iter().all(|play| quorate_vars::shipped::is_playbook(&play.file)) {
+        if !plays.iter().all(|play| quorate_vars::shipped::contains(&play.file)) {
             search.found.own.extend(self.unusable_settings());
         }
         search.found

@@ -179,15 +179,9 @@ async fn restore(session: &mut EtcdSession<'_>) -> Vec<String> {
             continue;
         }
         let scope = patronis[0].scope();
-        // the roles of earlier releases restore these keys, too
-        notes.push(if session.call.scope.lookup("etcd_keeps_patroni").is_some() {
-            format!("PostgreSQL cluster {scope} keeps its present settings; the snapshot differs in {differences}")
-        } else {
-            format!(
-                "WARNING: with this project's older roles, PostgreSQL cluster {scope} gets the settings of the snapshot, \
-                 which differs in {differences}. To keep the present ones, first run quorate init --update"
-            )
-        });
+        notes.push(format!(
+            "PostgreSQL cluster {scope} keeps its present settings; the snapshot differs in {differences}"
+        ));
     }
     notes
 }

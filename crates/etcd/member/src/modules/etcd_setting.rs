@@ -277,13 +277,11 @@ fn write(path: &str, text: &str, copy: &str) -> Result<(), Failure> {
     files::write(&files::real_path(path), text.as_bytes(), &WantedAttributes::default())
 }
 
-/// The lines that differ, each with `-` or `+`, and with the number of the old line that it is or precedes; 0 at the end.
+/// The lines that differ, each with `-` or `+`.
 fn changed_lines(old: &str, new: &str) -> Value {
     let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
     let (mut lines, mut rest) = (Vec::new(), &new[..]);
-    let line = |number: usize, mark: &str, text: &str| {
-        Value::from(dict! {"number" => number as i64, "mark" => mark, "text" => text})
-    };
+    let line = |mark: &str, text: &str| Value::from(dict! {"mark" => mark, "text" => text});
     for (at, text) in old.iter().enumerate() {
         // what stands before this line in the new text is added, unless the old text has it later
         let found = rest
@@ -292,12 +290,12 @@ fn changed_lines(old: &str, new: &str) -> Value {
             .filter(|count| rest[..*count].iter().all(|added| !old[at..].contains(added)));
         match found {
             Some(count) => {
-                lines.extend(rest[..count].iter().map(|added| line(at + 1, "+", added)));
+                lines.extend(rest[..count].iter().map(|added| line("+", added)));
                 rest = &rest[count + 1..];
             }
-            None => lines.push(line(at + 1, "-", text)),
+            None => lines.push(line("-", text)),
         }
     }
-    lines.extend(rest.iter().map(|added| line(0, "+", added)));
+    lines.extend(rest.iter().map(|added| line("+", added)));
     Value::list(lines)
 }

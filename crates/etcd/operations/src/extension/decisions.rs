@@ -1,34 +1,18 @@
-//! Lookups of the etcd roles: `quorate.etcd_setup`, `quorate.etcd_arrival`, `quorate.etcd_departure` and
-//! `quorate.etcd_recovery`.
+//! The lookup `quorate.etcd_setup` of the role `etcd`.
 //!
-//! In: a mapping from the role. Out: a mapping for its tasks. The rules are in [`quorate_planner`]. Only copies of older
-//! roles use the last three.
+//! In: a mapping from the role. Out: a mapping for its tasks. The rules are in [`quorate_planner::setup`].
 
 use quorate_planner::Doubt;
-use quorate_planner::released::{ArrivalInput, DepartureInput, RecoveryInput};
 use quorate_planner::setup::{Purpose, SetupInput, SetupRefusal};
 use quorate_template::{LookupCall, Result};
-use quorate_value::{Value, dict, from_json_str, str_of, to_json};
+use quorate_value::{Value, dict, str_of, to_json};
 use quorate_vars::{TaskScope, job, lookup_failed as failed, specified};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use std::path::Path;
-
-/// Converts the first term to the input of a decision.
-fn input<T: DeserializeOwned>(call: &LookupCall) -> Result<T> {
-    let given = call.terms.first().map(to_json).unwrap_or_default();
-    serde_json::from_str(&given).map_err(|e| failed(call, e.to_string()))
-}
-
-/// Converts a decision to the result of a lookup.
-fn output(call: &LookupCall, decision: &impl Serialize) -> Result<Vec<Value>> {
-    let text = serde_json::to_string(decision).map_err(|e| failed(call, e.to_string()))?;
-    Ok(vec![from_json_str(&text).map_err(|e| failed(call, e.to_string()))?])
-}
 
 /// Decides what `etcd.yml` does with the member on a host, or why it refuses.
 pub(super) fn setup(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
-    let mut input: SetupInput = input(call)?;
+    let given = call.terms.first().map(to_json).unwrap_or_default();
+    let mut input: SetupInput = serde_json::from_str(&given).map_err(|e| failed(call, e.to_string()))?;
     if input.may_purge
         && let Some(protection) = quorate_looking::ownership::protection(scope)
     {
@@ -76,19 +60,4 @@ fn check_job(scope: &TaskScope, input: &SetupInput, creates: bool) -> std::resul
         }
         _ => Ok(()),
     }
-}
-
-/// Decides whether a host can become a member of a running cluster, or replace one.
-pub(super) fn arrival(call: &LookupCall) -> Result<Vec<Value>> {
-    output(call, &input::<ArrivalInput>(call)?.decide())
-}
-
-/// Decides whether members can be removed from a running cluster.
-pub(super) fn departure(call: &LookupCall) -> Result<Vec<Value>> {
-    output(call, &input::<DepartureInput>(call)?.decide())
-}
-
-/// Decides from which data `etcd-recover.yml` creates a new cluster, or why it refuses.
-pub(super) fn recovery(call: &LookupCall) -> Result<Vec<Value>> {
-    output(call, &input::<RecoveryInput>(call)?.decide())
 }

@@ -1,5 +1,4 @@
-//! The steps that only talk to the cluster. `etcd_plan` carries them out itself, so they work with every
-//! copy of the roles.
+//! The steps that only talk to the cluster. `etcd_plan` carries them out itself, since they need no task on a host.
 //!
 //! **Invariant:** none changes a key, a file of settings or a process.
 

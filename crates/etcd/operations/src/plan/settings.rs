@@ -37,8 +37,6 @@ pub struct Edit {
 
 #[derive(serde::Deserialize)]
 struct Line {
-    /// The number of the old line that it is or precedes; 0 at the end.
-    number: usize,
     mark: char,
     text: String,
 }
@@ -51,20 +49,6 @@ impl Edit {
             .into_iter()
             .chain(lines)
             .map(|line| line.replace(char::is_control, " "))
-            .collect()
-    }
-
-    /// The same change for sed, which copies of the role from 0.4.0 and before run.
-    fn script(&self) -> String {
-        let command = |Line { number, mark, text }: &Line| match (mark, number) {
-            ('-', _) => format!("{number}d\n"),
-            (_, 0) => format!("$a\\\n{}\n", text.replace('\\', "\\\\")),
-            _ => format!("{number}i\\\n{}\n", text.replace('\\', "\\\\")),
-        };
-        ['+', '-']
-            .into_iter()
-            .flat_map(|mark| self.lines.iter().filter(move |line| line.mark == mark))
-            .map(command)
             .collect()
     }
 }
@@ -109,9 +93,8 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
     let mut of_hosts = Dict::new();
     for (SpecMember { host, .. }, change) in members.into_iter().zip(changes) {
         let change = change.map_err(|why| refused(format!("{host}: {why}")))?;
-        let edit = |edit: Edit| Value::from(dict! {"script" => edit.script(), "path" => edit.path});
         of_hosts.insert(host.as_str(), as_flags(&change.settings));
-        edits.insert(host.as_str(), change.edits.into_iter().map(edit).collect::<Value>());
+        edits.insert(host.as_str(), change.edits.into_iter().map(|edit| edit.path).collect::<Value>());
         due.extend((!change.lines.is_empty()).then(|| host.clone()));
         // as one message, since equal messages are printed only once
         report.extend((!change.lines.is_empty()).then(|| change.lines.join("\n")));

@@ -20,7 +20,7 @@ pub static INPUTS: &[Input] = &[
     of_engine("group_names", Texts, "The groups of the host."),
     of_engine("inventory_hostname", Text, "The name of the host."),
 
-    // The inventory may set these, and the role etcd has defaults for them in all releases.
+    // The inventory may set these, and the role etcd has defaults for them.
     with_default("etcd_backup_before", Number),
     with_default("etcd_backup_compress", Flag),
     with_default("etcd_backup_passphrase", Text),
@@ -97,10 +97,11 @@ pub static INPUTS: &[Input] = &[
     optional("pki_cert_file", Text),
     optional("pki_renew_days", Number),
 
-    // The role etcd computes these in all releases.
+    // The role etcd computes these.
     computed("etcd_admins", Texts, "The hosts of the group `infra` that get etcdctl's files."),
     computed("etcd_adopted", Flag, "Quorate did not set the member up, so its files stay as they are."),
     computed("etcd_beside", Text, "The path beside which old data is moved aside."),
+    computed("etcd_ca_dir", Text, "The folder of the CA on the controller."),
     computed("etcd_ca_here", Text, "The certificates in the controller's `ca.crt`; empty if it is missing."),
     computed("etcd_clientless", Texts, "The hosts whose members clients must not use."),
     computed("etcd_clock", Number, "The controller's time, in seconds since 1970."),
@@ -110,6 +111,7 @@ pub static INPUTS: &[Input] = &[
     computed("etcd_group", Text, "The group of the member's files."),
     computed("etcd_here", Texts, "The hosts of the cluster that are in this run."),
     computed("etcd_hosts", Texts, "All hosts of the cluster, by `etcd_seq`."),
+    computed("etcd_keeps_logins", Flag, "Certificates were no logins before a takeover, and stay none."),
     computed("etcd_learners", Texts, "The hosts whose members stay learners."),
     computed("etcd_listed", Text, "`initial-cluster` for a member that joins."),
     computed("etcd_listen_urls", Mapping, "The URLs at which the member listens, in `client` and `peer`."),
@@ -194,18 +196,11 @@ pub static INPUTS: &[Input] = &[
     of_task("etcd_their_certs", ResultOf("x509_certificate_info"), "etcd/tasks/cert_copy.yml", "The certificates of a container or a pod of others."),
     of_task("etcd_their_files", ResultOf("stat"), "etcd/tasks/cert_copy.yml", "Which of its files for TLS exist."),
     of_task("etcd_tried", ResultOf("etcd_release"), "etcd/tasks/fallback.yml", "The attempt to download the release."),
-
-    // Copies of earlier releases lack these.
-    newer("etcd_avoids_learners", Flag, "etcd/vars/main.yml", "Clients get no member before its promotion."),
-    newer("etcd_ca_dir", Text, "etcd/vars/main.yml", "The folder of the CA on the controller."),
-    newer("etcd_keeps_logins", Flag, "etcd/vars/main.yml", "Certificates were no logins before a takeover, and stay none."),
-    newer("etcd_keeps_unit", Flag, "etcd/vars/main.yml", "The member runs in a unit that Quorate did not write."),
-    newer("etcd_moves_log", Flag, "etcd/vars/main.yml", "The tasks move a separate `wal-dir` aside with the data."),
-    newer("etcd_spares_strangers", Flag, "etcd/vars/main.yml", "The tasks leave files of others in the data directory."),
-    newer("etcd_top", Text, "etcd/vars/main.yml", "What comes before each path of the role, for a plain process."),
-    newer("etcd_processes", Flag, "etcd/tasks/main.yml", "The playbook works with plain processes."),
-    newer("etcd_checks_release", Text, "etcd/tasks/steps/upgrade/restart.yml", "The release that reads the configuration, if it is not the running one."),
-    newer("etcd_admins_seen", ResultOf("command"), "etcd/tasks/admins.yml", "Who has written etcdctl's files on each admin host."),
+    of_task("etcd_keeps_unit", Flag, "etcd/vars/main.yml", "The member runs in a unit that Quorate did not write."),
+    of_task("etcd_top", Text, "etcd/vars/main.yml", "What comes before each path of the role, for a plain process."),
+    of_task("etcd_processes", Flag, "etcd/tasks/main.yml", "The playbook works with plain processes."),
+    of_task("etcd_checks_release", Text, "etcd/tasks/steps/upgrade/restart.yml", "The release that reads the configuration, if it is not the running one."),
+    of_task("etcd_admins_seen", ResultOf("command"), "etcd/tasks/admins.yml", "Who has written etcdctl's files on each admin host."),
 
     // Actions read these, and no computation.
     of_task("etcd_at", Mapping, "etcd_move/tasks/main.yml", "The URLs at which a member answers while it moves to others."),
@@ -219,20 +214,13 @@ pub static INPUTS: &[Input] = &[
     computed_in("pg_dialled", Text, "patroni/vars/main.yml", "The address or name at which others reach the instance."),
     computed_in("pg_etcd_managed", Flag, "patroni/vars/main.yml", "The playbooks create Patroni's user in etcd."),
     computed_in("pg_name", Text, "patroni/vars/main.yml", "The name of the instance in Patroni."),
-    newer("etcd_keeps_patroni", Flag, "etcd/tasks/converge.yml", "A restore keeps Patroni's present settings. Without it, the preview warns."),
-    newer("pg_launches", Flag, "patroni/tasks/main.yml", "The run starts a stopped Patroni."),
-    file_text("pg_ca_text", "patroni/vars/main.yml", "The CA that Patroni gets; empty if it keeps its own."),
-    file_text("pg_certificate_text", "patroni/vars/main.yml", "The certificate that Patroni gets; empty if it keeps its own."),
-    file_text("pg_key_text", "patroni/vars/main.yml", "The key that Patroni gets; empty if it keeps its own."),
-    file_text("pg_patroni_text", "patroni/tasks/conf.yml", "The configuration of Patroni as the run would write it."),
-    file_text("pg_vip_text", "vip_manager/tasks/conf.yml", "The configuration of vip-manager as the run would write it."),
-    file_text("pg_vip_unit_text", "vip_manager/tasks/install.yml", "The unit of vip-manager as the run would write it."),
-
-    // Only copies of earlier releases set these.
-    former("etcd_leads", Flag, "The member is the leader."),
-    former("etcd_pod_data", ResultOf("command"), "Whether a pod has its member's log."),
-    former("etcd_pod_set", ResultOf("command"), "The definition of a StatefulSet."),
-    former("etcd_trial_script", Text, "The script that tries a configuration."),
+    of_task("pg_launches", Flag, "patroni/tasks/main.yml", "The run starts a stopped Patroni."),
+    computed_in("pg_ca_text", Text, "patroni/vars/main.yml", "The CA that Patroni gets; empty if it keeps its own."),
+    computed_in("pg_certificate_text", Text, "patroni/vars/main.yml", "The certificate that Patroni gets; empty if it keeps its own."),
+    computed_in("pg_key_text", Text, "patroni/vars/main.yml", "The key that Patroni gets; empty if it keeps its own."),
+    computed_in("pg_patroni_text", Text, "patroni/tasks/conf.yml", "The configuration of Patroni as the run would write it."),
+    computed_in("pg_vip_text", Text, "vip_manager/tasks/conf.yml", "The configuration of vip-manager as the run would write it."),
+    computed_in("pg_vip_unit_text", Text, "vip_manager/tasks/install.yml", "The unit of vip-manager as the run would write it."),
 ];
 
 const fn of_engine(name: Str, kind: Kind, meaning: Str) -> Input {
@@ -255,22 +243,10 @@ const fn computed_in(name: Str, kind: Kind, file: Str, meaning: Str) -> Input {
     Input { name, kind, source: Source::File(file), if_missing: Fails, meaning }
 }
 
-const fn file_text(name: Str, file: Str, meaning: Str) -> Input {
-    Input { if_missing: Fails, ..newer(name, Text, file, meaning) }
-}
-
 const fn checked(name: Str, kind: Kind, file: Str, meaning: Str) -> Input {
     Input { name, kind, source: Source::File(file), if_missing: Refuses, meaning }
 }
 
 const fn of_task(name: Str, kind: Kind, file: Str, meaning: Str) -> Input {
     Input { name, kind, source: Source::File(file), if_missing: IsEmpty, meaning }
-}
-
-const fn newer(name: Str, kind: Kind, file: Str, meaning: Str) -> Input {
-    Input { name, kind, source: Source::NewerFile(file), if_missing: IsEmpty, meaning }
-}
-
-const fn former(name: Str, kind: Kind, meaning: Str) -> Input {
-    Input { name, kind, source: Source::FormerRoles, if_missing: IsEmpty, meaning }
 }

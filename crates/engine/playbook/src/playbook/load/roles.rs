@@ -227,6 +227,7 @@ impl Loader {
             validates: true,
             from_task,
         };
+        self.env.admit_role(&role_use)?;
         if let Some(collections) = &role.collections {
             role_use.keywords.collections.get_or_insert_with(|| collections.clone());
         }
