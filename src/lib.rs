@@ -8,28 +8,6 @@ pub mod cli;
 mod heap;
 mod trace;
 
-/// Connections to hosts.
-pub mod connect {
-    pub use quorate_connect::*;
-    pub use quorate_fleet as fleet;
-}
-
-/// The part of a run that knows etcd.
-pub mod etcd {
-    pub use quorate_guard as guard;
-    pub use quorate_operations::actions;
-}
-
-pub use quorate_journal::{self as journal, forecast};
-pub use quorate_playbook::{
-    codes, diag, environment, home, normalize_path, os, place, playbook, program, secrets, settings,
-    whole_folder, without_detours,
-};
-pub use quorate_report as report;
-pub use quorate_report::outcome;
-pub use quorate_run as run;
-pub use quorate_vars as vars;
-
 // These submit the modules and the helper to the linker.
 use {quorate_agent as _, quorate_packed as _};
 
@@ -42,7 +20,7 @@ static COMMIT: std::sync::OnceLock<&str> = std::sync::OnceLock::new();
 /// Runs the program: a command, the password prompt of ssh (`SSH_ASKPASS`), or an `async` job on the controller.
 pub fn main(commit: &'static str) -> ExitCode {
     COMMIT.get_or_init(|| commit);
-    if let Some(path) = environment("QUORATE_ASKPASS") {
+    if let Some(path) = quorate_playbook::environment("QUORATE_ASKPASS") {
         return askpass(Path::new(&path));
     }
     // an `async` job on the controller

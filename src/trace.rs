@@ -74,7 +74,7 @@ mod tests {
         let debug = targets("debug").unwrap();
         assert!(debug.would_enable("quorate_connect", &tracing::Level::DEBUG));
         assert!(!debug.would_enable("hyper", &tracing::Level::ERROR));
-        assert_eq!(targets("quorate::run=trace,tonic=info").unwrap().iter().count(), 2);
+        assert_eq!(targets("quorate_run=trace,tonic=info").unwrap().iter().count(), 2);
         assert_eq!(targets("off").unwrap().iter().next().map(|(_, level)| level), Some(LevelFilter::OFF));
         assert!(targets("verbose").is_none() && targets("quorate=loud").is_none());
     }

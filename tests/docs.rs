@@ -169,7 +169,7 @@ fn options_that_are_named_exist() {
             let options =
                 words.iter().filter(|word| word.starts_with("--")).filter_map(|it| it.split('=').next());
             let Some(command) = words.first().filter(|word| !word.starts_with('-')) else { continue };
-            if !["etcdctl", "fleet", "galaxy", "lab", "plan", "vault", "history"].contains(command) {
+            if !["etcdctl", "galaxy", "lab", "plan", "vault", "history"].contains(command) {
                 named.extend(options.map(|option| (command.to_string(), option.to_owned())));
             }
         }

@@ -1,10 +1,11 @@
 //! Runs one module on this machine:
 //! `cargo run --example module -- NAME '{"json": "arguments"}' check|run [FILES OFFERED AS CONTENT]`.
 
-use quorate_agent::module::{ContentError, ContentProvider, FileContent, run_local};
-use quorate_agent::protocol::{Hash, Job};
-use quorate_agent::system::files::has_content;
-use quorate_agent::system::process::Cancel;
+use quorate_agent as _;
+use quorate_module::files::has_content;
+use quorate_module::{ContentError, ContentProvider, FileContent, run_local};
+use quorate_protocol::{Hash, Job};
+use quorate_system::process::Cancel;
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::io::Write as _;
 use std::path::PathBuf;

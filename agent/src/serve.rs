@@ -67,7 +67,7 @@ pub fn main() -> ExitCode {
     // `Stdout` would search all output for line ends, a plain file does not
     let Ok(out) = std::io::stdout().as_fd().try_clone_to_owned() else { return ExitCode::FAILURE };
     let out = Box::new(std::fs::File::from(out));
-    let ended = serve_with(&mut std::io::stdin().lock(), out, exit_when_taken_over);
+    let ended = serve(&mut std::io::stdin().lock(), out);
     quorate_ansible::commands::foreign::stop_interpreters();
     tidy::remove_unused();
     match ended {
@@ -84,33 +84,11 @@ fn enter_readable_directory() {
     candidates.any(|dir| dir.read_dir().is_ok() && std::env::set_current_dir(&dir).is_ok());
 }
 
-/// Exits the process when another helper of the run has taken over. The input may never end: a controller that has lost
-/// its network or power does not close the connection.
-#[expect(clippy::exit, reason = "the thread that reads waits for a controller that is no more")]
-fn exit_when_taken_over(jobs: Jobs) {
-    // if the thread cannot be started, the helper exits when the connection ends
-    let watch = move || {
-        jobs.wait_until_taken_over();
-        std::process::exit(0);
-    };
-    std::thread::Builder::new().stack_size(64 << 10).spawn(watch).ok();
-}
-
 /// Handles the requests of one controller until the input ends.
 pub fn serve(from: &mut impl Read, to: Box<dyn Write + Send>) -> Result<(), FrameError> {
-    serve_with(from, to, drop)
-}
-
-/// Like [`serve`]. Calls `on_start` with the jobs before it reads the first request.
-fn serve_with(
-    from: &mut impl Read,
-    to: Box<dyn Write + Send>,
-    on_start: impl FnOnce(Jobs),
-) -> Result<(), FrameError> {
     let replies = Replies(Arc::new(Mutex::new(to)));
     let spools = Arc::new(Spools::new(replies.clone()));
     let jobs = Jobs::new(replies.clone(), Arc::clone(&spools));
-    on_start(jobs.clone());
     let mut tunnels = Tunnels::new(replies.clone());
     let ended = loop {
         match protocol::read_message(from) {

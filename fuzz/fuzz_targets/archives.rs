@@ -2,9 +2,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_agent::module::{NoContent, run_local};
-use quorate_agent::protocol::Job;
-use quorate_agent::system::process::Cancel;
+use quorate_agent as _;
+use quorate_module::{NoContent, run_local};
+use quorate_protocol::Job;
+use quorate_system::process::Cancel;
 use quorate_value::dict;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};

@@ -3,11 +3,11 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_agent::system::pki::cert::{Certificate, SigningRequest};
-use quorate_agent::system::pki::crl::Crl;
-use quorate_agent::system::pki::general::Encoding;
-use quorate_agent::system::pki::show::{self, FingerprintSet};
-use quorate_agent::system::pki::{chain, handshake, keyfile, openssh, pem, pkcs12};
+use quorate_pki::cert::{Certificate, SigningRequest};
+use quorate_pki::crl::Crl;
+use quorate_pki::general::Encoding;
+use quorate_pki::show::{self, FingerprintSet};
+use quorate_pki::{chain, handshake, keyfile, openssh, pem, pkcs12};
 use std::io::{Read, Write};
 
 /// A server that sends these bytes, whatever the client sends.

@@ -9,7 +9,7 @@ use hyper::header::{HeaderMap, HeaderValue};
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use libfuzzer_sys::fuzz_target;
-use quorate_agent::system::wal;
+use quorate_data::wal;
 use quorate_etcd::endpoint::{Address, Endpoint};
 use quorate_etcd::kv::ReadConsistency;
 use quorate_etcd::observe::{ClusterSpec, SpecMember};

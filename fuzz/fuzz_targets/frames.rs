@@ -3,9 +3,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_agent::protocol::{Assembler, Reply, Request, read_frame};
+use quorate_protocol::{Assembler, Reply, Request, read_frame};
 
-fn decode<M: quorate_agent::protocol::Message>(mut bytes: &[u8]) {
+fn decode<M: quorate_protocol::Message>(mut bytes: &[u8]) {
     let mut parts = Assembler::default();
     while let Ok(Some(frame)) = read_frame::<M>(&mut bytes) {
         if parts.push(frame).is_err() {

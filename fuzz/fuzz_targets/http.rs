@@ -2,9 +2,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_agent::module::{NoContent, run_local};
-use quorate_agent::protocol::Job;
-use quorate_agent::system::process::Cancel;
+use quorate_agent as _;
+use quorate_module::{NoContent, run_local};
+use quorate_protocol::Job;
+use quorate_system::process::Cancel;
 use quorate_value::dict;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::{UnixListener, UnixStream};

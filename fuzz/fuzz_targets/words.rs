@@ -10,6 +10,6 @@ fuzz_target!(|text: &str| {
     for raw in [false, true] {
         let _pairs = kv::parse_kv(&Str::written(text, Span::default()), raw);
     }
-    let _pairs = quorate_agent::args::parse_kv(text);
-    let _words = quorate_agent::system::shlex::split(text);
+    let _pairs = quorate_module::args::parse_kv(text);
+    let _words = quorate_system::shlex::split(text);
 });

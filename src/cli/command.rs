@@ -3,8 +3,8 @@
 use super::etcd::operations::{Mode, OPERATIONS, Operation};
 use super::etcd::{self, backups, doctor, du, etcdctl, hosted, import, init, undo};
 use super::{
-    adhoc, check, completions, config, doc, explain, fleet, galaxy, graph, help, history, inventory, lab,
-    lsp, man, plan, play, schema, short, status, suggestions, vault,
+    adhoc, check, completions, config, doc, explain, galaxy, graph, help, history, inventory, lab, lsp, man,
+    plan, play, schema, short, status, suggestions, vault,
 };
 
 #[derive(Clone, Copy)]
@@ -34,7 +34,6 @@ pub(super) enum Command {
     Man,
     Explain,
     Lab,
-    Fleet,
     Help,
     Version,
     /// One that runs a shipped playbook.
@@ -67,7 +66,6 @@ const NAMED: &[(&str, Command)] = &[
     ("man", Command::Man),
     ("explain", Command::Explain),
     ("lab", Command::Lab),
-    ("fleet", Command::Fleet),
     ("help", Command::Help),
     ("version", Command::Version),
 ];
@@ -112,7 +110,6 @@ impl Command {
             Self::Man => man::command(),
             Self::Explain => explain::command(),
             Self::Lab => lab::command(),
-            Self::Fleet => fleet::command(),
             Self::Operation(operation) => operation.command(play::command()),
             Self::Help | Self::Version => return None,
         })
@@ -146,7 +143,6 @@ impl Command {
             Self::Man => man::main(rest),
             Self::Explain => explain::main(rest),
             Self::Lab => lab::main(rest),
-            Self::Fleet => fleet::main(rest),
             Self::Help => help::main(rest),
             Self::Version => super::finish(Ok(super::version("quorate")), false),
             Self::Operation(operation) => operation.run(Mode::Play, rest),

@@ -306,7 +306,7 @@ fn forks(text: &str) -> Result<usize, ForksError> {
 }
 
 /// Creates the connections, which are configured by the settings for control sockets of ssh.
-pub fn pool(settings: &Settings) -> Pool {
+fn pool(settings: &Settings) -> Pool {
     let control = settings
         .some("SSH_CONTROL_PATH_DIR")
         .map_or_else(|| quorate_playbook::home().join(".cache/quorate/cp"), PathBuf::from);

@@ -58,7 +58,7 @@ Work with playbooks:
   quorate history               list, show and compare recorded runs; `play --resume RUN` resumes one
   quorate lab up|ssh|down|…     boot the hosts of an inventory as systemd containers on this computer
 
-More: completions, fleet, lsp, man, schema. `quorate help COMMAND|CODE` explains a command or a message code.
+More: completions, lsp, man, schema. `quorate help COMMAND|CODE` explains a command or a message code.
 
 Called through a symlink with the name of one of Ansible's commands, such as ansible-playbook, Quorate has its flags, output and
 exit codes.";

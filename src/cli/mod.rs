@@ -11,7 +11,6 @@ mod effects;
 pub(crate) mod error;
 mod etcd;
 mod explain;
-mod fleet;
 mod galaxy;
 mod graph;
 mod help;

@@ -116,7 +116,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
     if args.version {
         return super::print_version(name);
     }
-    run_args(&mut args, ansible, None)
+    run_args(&mut args, ansible)
 }
 
 /// Runs an operation such as `quorate restore`, and returns its exit status. `typed` is what the user typed.
@@ -141,7 +141,7 @@ fn run_and_confirm(mut original: PlayArgs, typed: &[String]) -> u8 {
     use std::io::IsTerminal as _;
 
     let mut args = original.clone();
-    let code = run_args(&mut args, false, None);
+    let code = run_args(&mut args, false);
     if code != status::DONE || args.shape.check || args.unconfirmed.is_empty() {
         return code;
     }
@@ -156,7 +156,7 @@ fn run_and_confirm(mut original: PlayArgs, typed: &[String]) -> u8 {
             .is_ok_and(|answer| answer.trim() == name)
         {
             original.shape.extra_vars.push(confirm.clone());
-            return run_args(&mut original, false, None);
+            return run_args(&mut original, false);
         }
         display::err("nothing was changed");
         return status::CHANGES_PENDING;
@@ -170,15 +170,15 @@ fn run_and_confirm(mut original: PlayArgs, typed: &[String]) -> u8 {
     status::CHANGES_PENDING
 }
 
-/// Runs the playbooks, in a fleet if there is one, and returns the exit status.
-pub(super) fn run_args(args: &mut PlayArgs, ansible: bool, fleet: Option<super::fleet::LeadOptions>) -> u8 {
+/// Runs the playbooks, and returns the exit status.
+fn run_args(args: &mut PlayArgs, ansible: bool) -> u8 {
     if let Err(cannot) = configured_tags(args, ansible) {
         return cannot.report(false);
     }
     let resumed = args.resume.clone().map(|run| resume::find_run(args, &run)).transpose();
     let saved_plan = args.plan.clone().map(|path| resume::read_plan(args, &path)).transpose();
     match resumed
-        .and_then(|resumed| saved_plan.and_then(|saved_plan| play(args, resumed, saved_plan, ansible, fleet)))
+        .and_then(|resumed| saved_plan.and_then(|saved_plan| play(args, resumed, saved_plan, ansible)))
     {
         Ok((code, unconfirmed)) => {
             args.unconfirmed = unconfirmed;
@@ -230,7 +230,6 @@ fn play(
     resumed: Option<quorate_journal::RecordedRun>,
     saved_plan: Option<quorate_journal::forecast::Plan>,
     ansible: bool,
-    fleet: Option<super::fleet::LeadOptions>,
 ) -> Result<(u8, Vec<String>), CommandError> {
     let first = locate(&args.playbooks[0], ansible)?;
     for name in &args.playbooks {
@@ -289,9 +288,7 @@ fn play(
     }
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {
-        let started =
-            start(args, &project, &books, (resumed.as_ref(), saved_plan.as_ref()), fleet.as_ref(), ansible)
-                .await?;
+        let started = start(args, &project, &books, (resumed.as_ref(), saved_plan.as_ref()), ansible).await?;
         run_to_end(args, &project, (&books, &first), filter, started, ansible).await
     });
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
@@ -351,7 +348,6 @@ async fn start(
     project: &Project,
     books: &[Playbook],
     (resumed, saved_plan): (Option<&quorate_journal::RecordedRun>, Option<&quorate_journal::forecast::Plan>),
-    fleet: Option<&super::fleet::LeadOptions>,
     ansible: bool,
 ) -> Result<(EtcdRun, Option<ShortView>), CommandError> {
     let shows_tags = !args.is_operation && !ansible && closing::shows_tags(project, books);
@@ -379,13 +375,7 @@ async fn start(
             run.etcd.memory.preview.set(Arc::default()).ok();
         }
     }
-    if let Some(fleet) = fleet {
-        fleet.lead(&run).await?;
-    }
     resume::begin_journal(args, resumed, project, &run);
-    if let (Some(fleet), Some(journal)) = (run.pool.fleet(), run.journal.get()) {
-        journal.result_key().into_iter().for_each(|seal| fleet.seal_with(seal));
-    }
     if !args.step && view.is_none() {
         common::start_live_view(project, &run, &args.shape, ansible);
     }

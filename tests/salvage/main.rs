@@ -11,13 +11,14 @@ mod client;
 mod pages;
 mod trial;
 
-use quorate_agent::module::{NoContent, run_local};
-use quorate_agent::protocol::Job;
-use quorate_agent::system::process::Cancel;
+use quorate_agent as _;
 use quorate_etcd::kv::ReadConsistency::Linearizable;
 use quorate_etcd::kv::{Compare, CompareOp, Txn, TxnOp};
 use quorate_etcd::{Access, MemberClient};
 use quorate_host::member::{KEYS_IN_DOUBT, Salvage, SalvageDoubts, SalvageSource};
+use quorate_module::{NoContent, run_local};
+use quorate_protocol::Job;
+use quorate_system::process::Cancel;
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

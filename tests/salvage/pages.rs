@@ -1,7 +1,7 @@
 //! Damage of chosen pages in a store whose log lacks the first writes, so that only both together have all keys.
 
 use crate::{BLOCK, Original, copy, newest};
-use quorate_agent::system::{bolt, salvage};
+use quorate_data::{bolt, salvage};
 use std::os::unix::fs::FileExt as _;
 
 /// The offsets of the pages with the entries of a bucket, in their order.

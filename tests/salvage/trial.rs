@@ -1,7 +1,7 @@
 //! Trial starts with a real etcd: its settings, and copies of data that is being written.
 
 use super::{module, start};
-use quorate_agent::system::bolt;
+use quorate_data::bolt;
 use quorate_value::{Dict, dict, str_of};
 use std::fs::File;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,8 +1,8 @@
 //! Passwords on their way: typed on a terminal, in a URL, and in an editor.
 
 use super::{common, vaulted};
-use quorate_agent::system::process::Cancel;
-use quorate_agent::system::pty::{PtyAction, run_on_terminal};
+use quorate_system::process::Cancel;
+use quorate_system::pty::{PtyAction, run_on_terminal};
 use std::io::{Read as _, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};

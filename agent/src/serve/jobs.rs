@@ -22,7 +22,6 @@ const STACK_BYTES: usize = 8 << 20;
 /// Modules that may take long, and leave nothing behind if they are cancelled.
 const STOPPED_AT_ONCE: [&str; 2] = ["get_url", "wait_for"];
 
-#[derive(Clone)]
 pub(crate) struct Jobs {
     shared: Arc<Shared>,
 }
@@ -31,7 +30,7 @@ struct Shared {
     replies: Replies,
     spools: Arc<Spools>,
     state: Mutex<State>,
-    /// Notified when a job of `must_end` has ended, and when `can_be_taken_over` is set.
+    /// Notified when a job of `must_end` has ended.
     ended: Condvar,
     /// As it was after the last job.
     session: Mutex<SessionSetup>,
@@ -48,8 +47,6 @@ struct State {
     /// Whether each ended job has succeeded, for jobs with [`Job::after`].
     succeeded: HashMap<u64, bool>,
     stopped: bool,
-    /// Whether a job with [`quorate_protocol::result_store::StoreRequest::ends`] has begun, so that another helper may take over.
-    can_be_taken_over: bool,
 }
 
 impl Jobs {
@@ -157,7 +154,6 @@ impl Jobs {
         state.stopped = true;
         state.ready.clear();
         state.waiting.clear();
-        quorate_protocol::result_store::controller_left();
         let State { running, must_end, .. } = &mut *state;
         running.iter().filter(|(id, _)| !must_end.contains(id)).for_each(|(_, cancel)| cancel.cancel());
         drop(state);
@@ -167,19 +163,6 @@ impl Jobs {
         while !state.must_end.is_empty() {
             state = self.shared.ended.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
-    }
-
-    /// Waits until another helper of the run has taken over, then stops as if the connection had ended.
-    pub(crate) fn wait_until_taken_over(&self) {
-        let mut state = self.shared.state();
-        while !state.can_be_taken_over {
-            state = self.shared.ended.wait(state).unwrap_or_else(PoisonError::into_inner);
-        }
-        drop(state);
-        while !quorate_protocol::result_store::is_taken_over() {
-            std::thread::sleep(std::time::Duration::from_millis(250));
-        }
-        self.stop();
     }
 }
 
@@ -209,9 +192,6 @@ impl Shared {
                 state.running.insert(id, cancel.clone());
                 if must_end(&job) {
                     state.must_end.insert(id);
-                }
-                if is_continued(&job) && !std::mem::replace(&mut state.can_be_taken_over, true) {
-                    self.ended.notify_all();
                 }
                 (id, job, cancel)
             };
@@ -277,16 +257,8 @@ impl Shared {
     }
 }
 
-/// Whether the run of a job continues over another connection if this one ends.
-fn is_continued(job: &Job) -> bool {
-    job.keep.as_ref().is_some_and(|keep| keep.ends)
-}
-
 /// Whether a job that has begun finishes without its controller, so that no change stays half made.
 fn must_end(job: &Job) -> bool {
-    if is_continued(job) {
-        return true;
-    }
     let Some(module) = quorate_module::catalogue::find(&job.module) else { return false };
     let spec = module.spec();
 

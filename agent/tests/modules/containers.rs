@@ -1,7 +1,7 @@
 //! Tests of `etcd_service` with containers. A script that stores each container in a file replaces `docker`.
 
 use crate::{flag, job, text};
-use quorate_agent::protocol::Job;
+use quorate_protocol::Job;
 use quorate_value::{Dict, Value, dict};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

@@ -1,10 +1,10 @@
 //! Tests of `copy` with the arguments that the controller sends: content by hash, directories by manifest.
 
 use super::{flag, text};
-use quorate_agent::module::{ContentError, ContentProvider, FileContent, run_local};
-use quorate_agent::protocol::{Hash, Job, hash_of, hex};
-use quorate_agent::system::files::Algorithm;
-use quorate_agent::system::process::Cancel;
+use quorate_module::files::Algorithm;
+use quorate_module::{ContentError, ContentProvider, FileContent, run_local};
+use quorate_protocol::{Hash, Job, hash_of, hex};
+use quorate_system::process::Cancel;
 use quorate_value::{Dict, Value, dict};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

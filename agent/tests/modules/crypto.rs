@@ -299,10 +299,10 @@ fn damaged_requests_and_certificates_are_not_accepted() {
     let data: String = text.lines().filter(|line| !line.starts_with('-')).collect();
     let der = base64::engine::general_purpose::STANDARD.decode(data).unwrap();
     for at in 0..der.len() {
-        quorate_agent::system::pki::cert::Certificate::load(&der[..at]).unwrap_err();
+        quorate_pki::cert::Certificate::load(&der[..at]).unwrap_err();
         let mut other = der.clone();
         other[at] ^= 0xff;
-        if let Ok(read) = quorate_agent::system::pki::cert::Certificate::load(&other) {
+        if let Ok(read) = quorate_pki::cert::Certificate::load(&other) {
             assert!(!read.signed.is_signed_by(&read.public).unwrap_or(false));
         }
     }

@@ -2,12 +2,12 @@
 //! read or rejected. The files are the seeds of `fuzz/run`.
 
 use super::run;
-use quorate_agent::system::archive;
-use quorate_agent::system::pki::cert::{Certificate, SigningRequest};
-use quorate_agent::system::pki::crl::Crl;
-use quorate_agent::system::pki::general::Encoding;
-use quorate_agent::system::pki::{keyfile, pkcs12, show};
-use quorate_agent::system::wal;
+use quorate_ansible::files::archives;
+use quorate_data::wal;
+use quorate_pki::cert::{Certificate, SigningRequest};
+use quorate_pki::crl::Crl;
+use quorate_pki::general::Encoding;
+use quorate_pki::{keyfile, pkcs12, show};
 use quorate_value::{Value, dict};
 use std::io::Cursor;
 use std::path::Path;
@@ -73,9 +73,9 @@ fn damaged_archives_do_not_panic() {
         [("gzip", 4), ("bzip2", 4), ("xz", 4), ("zstd", 4), ("zip", 3), ("long", 1), ("pax", 1)]
     {
         let count = |bytes: Vec<u8>| {
-            let Some(format) = archive::recognise(&mut Cursor::new(&bytes))? else { return Ok(0) };
+            let Some(format) = archives::recognise(&mut Cursor::new(&bytes))? else { return Ok(0) };
             let mut count = 0;
-            archive::for_each_entry(format, Box::new(Cursor::new(bytes)), &mut |_, content| {
+            archives::for_each_entry(format, Box::new(Cursor::new(bytes)), &mut |_, content| {
                 count += 1;
                 std::io::copy(content, &mut std::io::sink()).map(drop)
             })?;

@@ -1,6 +1,6 @@
 //! Tests of `async` and `async_status` with the helper binary.
 
-use quorate_agent::protocol::{AsyncSpec, Job, Reply, Request, read_message, write_message};
+use quorate_protocol::{AsyncSpec, Job, Reply, Request, read_message, write_message};
 use quorate_value::{Dict, Value, dict};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};

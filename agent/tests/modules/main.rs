@@ -12,9 +12,10 @@ mod forecast;
 mod recorded;
 mod unarchive;
 
-use quorate_agent::module::{NoContent, run_local};
-use quorate_agent::protocol::Job;
-use quorate_agent::system::process::Cancel;
+use quorate_agent as _;
+use quorate_module::{NoContent, run_local};
+use quorate_protocol::Job;
+use quorate_system::process::Cancel;
 use quorate_value::{Dict, Value};
 use std::sync::Arc;
 

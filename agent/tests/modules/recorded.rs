@@ -6,7 +6,7 @@
 //! the comparison.
 
 use super::{check, run};
-use quorate_agent::system::regex::{Regex, RegexFlags};
+use quorate_module::regex::{Regex, RegexFlags};
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -177,8 +177,8 @@ fn results_and_files_are_the_same_as_with_ansible_core() {
         root: root.clone(),
         uid,
         gid,
-        user: quorate_agent::system::files::user_name(uid),
-        group: quorate_agent::system::files::group_name(gid),
+        user: quorate_module::files::user_name(uid),
+        group: quorate_module::files::group_name(gid),
     };
     let (mut cases, mut wrong) = (0, Vec::new());
     for line in include_str!("recorded.jsonl").lines() {

@@ -266,7 +266,7 @@ pub(crate) async fn start_link(
 }
 
 /// Answers the script of [`command`] (sends the helper or the password if it asks) until the helper has started.
-pub(crate) async fn start_helper(
+async fn start_helper(
     mut channel: Channel,
     escalation: Option<&Become>,
     target: &Target,

@@ -12,7 +12,6 @@ mod bootstrap;
 mod helpers;
 mod host_key;
 pub mod kubectl;
-mod lead;
 mod link;
 mod local;
 mod native;
@@ -23,7 +22,6 @@ pub mod ssh_config;
 mod terminal;
 
 pub use bootstrap::quote;
-pub use lead::{FleetLead, FleetState, LeadEntry, WorkerEntry, WorkerOutcome};
 pub use link::{Blob, BlobSource, IN_MEMORY, JobError, Link, OnDisk, Tunnel, TunnelStream};
 pub use process::Channel;
 
@@ -375,8 +373,6 @@ pub struct Pool {
     control_dir: PathBuf,
     /// For how many seconds the master processes of OpenSSH stay after the run.
     persist: u64,
-    /// The fleet whose controllers hold the connections to the hosts, if this controller leads one.
-    fleet: std::sync::OnceLock<Arc<dyn FleetLead>>,
 }
 
 impl Pool {
@@ -399,18 +395,7 @@ impl Pool {
             last_handshake_end: Mutex::new(Instant::now()),
             control_dir,
             persist,
-            fleet: std::sync::OnceLock::new(),
         }
-    }
-
-    /// Reaches the hosts through a fleet from now on.
-    pub fn led_by(&self, lead: Arc<impl FleetLead + 'static>) {
-        self.fleet.set(lead).ok();
-    }
-
-    /// The fleet that this controller leads, if any.
-    pub fn fleet(&self) -> Option<&Arc<dyn FleetLead>> {
-        self.fleet.get()
     }
 
     fn slot<K: std::hash::Hash + Eq, T>(map: &Mutex<HashMap<K, Slot<T>>>, key: K) -> Slot<T> {
@@ -545,12 +530,8 @@ impl Pool {
         let link = match slot.get_or_init(|| Box::pin(self.start(target, escalation))).await.clone() {
             Ok(link) => link,
             Err(error) => {
-                // the next request may succeed: after a login that took too long, once a new pod runs, or through
-                // another controller of the fleet
-                if error.stage == ConnectStage::Slow
-                    || matches!(target.kind, ConnectionKind::Pod(_))
-                    || (error.stage == ConnectStage::Lost && self.fleet().is_some())
-                {
+                // the next request may succeed: after a login that took too long, or once a new pod runs
+                if error.stage == ConnectStage::Slow || matches!(target.kind, ConnectionKind::Pod(_)) {
                     self.links.lock().expect("no panic while connecting").remove(&key);
                 }
                 return Err(error);
@@ -613,10 +594,9 @@ impl Pool {
         self.running(host)
     }
 
-    /// Gives up the helper of a become user whose session lacks what a task has set up. In a fleet, the helper stays, since
-    /// a second one would take its jobs over.
+    /// Gives up the helper of a become user whose session lacks what a task has set up.
     fn retire_if_outdated(&self, key: &(Target, Option<Become>)) {
-        if key.1.is_none() || self.fleet().is_some() {
+        if key.1.is_none() {
             return;
         }
         let mut links = self.links.lock().expect("no panic while connecting");
@@ -640,7 +620,7 @@ impl Pool {
 
     /// Starts a command over the session of a host. If the session turns out to be dead, or sshd allows no more
     /// (`MaxSessions`), connects again and tries once more.
-    pub async fn channel(&self, target: &Target, command: &str) -> Result<process::Channel, ConnectError> {
+    async fn channel(&self, target: &Target, command: &str) -> Result<process::Channel, ConnectError> {
         let mut last = None;
         for _ in 0..2 {
             match self.session(target).await {
@@ -663,26 +643,10 @@ impl Pool {
             .unwrap_or_else(|| ConnectError::new(ConnectStage::Lost, "the connection to the host is lost")))
     }
 
-    /// Starts a helper over this controller's own connection to the host and returns its channel, before the handshake.
-    pub async fn helper(
-        &self,
-        target: &Target,
-        escalation: Option<&Become>,
-    ) -> Result<process::Channel, ConnectError> {
-        let start = |line: String| async move {
-            let channel = self.channel(target, &line).await?;
-            self.in_turn(bootstrap::start_helper(channel, escalation, target)).await
-        };
-        terminal::if_required(bootstrap::ssh_command(target, escalation), start).await
-    }
-
     async fn start(&self, target: &Target, escalation: Option<&Become>) -> Result<Arc<Link>, ConnectError> {
         check_names(target)?;
         let user = escalation.map(|other| other.user.as_str());
         tracing::debug!(host = target.host, kind = ?target.kind, user, "starting a helper");
-        if let (ConnectionKind::Ssh, Some(fleet)) = (&target.kind, self.fleet()) {
-            return fleet.link(self, target, escalation).await;
-        }
         let link = match (&target.kind, escalation) {
             (ConnectionKind::Local, None) => Link::in_process(),
             (ConnectionKind::Local, Some(become_)) => {
@@ -763,13 +727,7 @@ impl Pool {
     /// Starts a command line on a host.
     async fn open(&self, target: &Target, line: String) -> Result<Channel, ConnectError> {
         Ok(match &target.kind {
-            ConnectionKind::Ssh => match self.fleet() {
-                None => self.session(target).await?.channel(&line).await?,
-                Some(fleet) => match fleet.command(target, &line).await? {
-                    Some(channel) => channel,
-                    None => self.channel(target, &line).await?,
-                },
-            },
+            ConnectionKind::Ssh => self.session(target).await?.channel(&line).await?,
             ConnectionKind::Local => process::spawn(&["sh".into(), "-c".into(), line], &[])?,
             ConnectionKind::Container(_) | ConnectionKind::Pod(_) => {
                 process::spawn(&target.exec_words(line).unwrap_or_default(), target.kind.environment())?
@@ -838,9 +796,6 @@ impl Pool {
     /// Closes the connections of a host, so that the next use connects again.
     pub async fn reset(&self, host: &str) {
         self.end_helpers(host).await;
-        if let Some(fleet) = self.fleet() {
-            fleet.reset(host).await;
-        }
         let mut targets: Vec<Target> = Vec::new();
         {
             let mut sessions = self.sessions.lock().expect("no panic while connecting");
@@ -880,9 +835,6 @@ impl Pool {
             if let Some(Ok(link)) = slot.get() {
                 link.shut_down().await;
             }
-        }
-        if let Some(fleet) = self.fleet() {
-            fleet.end().await;
         }
         if self.persist == 0 {
             let sessions: Vec<_> = self.sessions.lock().expect("no panic while connecting").drain().collect();

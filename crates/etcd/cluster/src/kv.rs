@@ -123,15 +123,6 @@ impl MemberClient {
         Ok(answer.kvs().iter().map(KeyValue::from).collect())
     }
 
-    /// Returns all keys that begin with `prefix`, and the revision of this state.
-    pub(crate) async fn range_at(&self, prefix: &[u8]) -> Result<(Vec<KeyValue>, i64), EtcdError> {
-        let mut client = self.raw();
-        let options = etcd_client::GetOptions::new().with_prefix();
-        let answer = self.call("Range", self.deadlines().read, client.get(prefix, Some(options))).await?;
-        let revision = answer.header().map_or(0, etcd_client::ResponseHeader::revision);
-        Ok((answer.kvs().iter().map(KeyValue::from).collect(), revision))
-    }
-
     /// Sets a key, attached to a lease if one is given. Returns the new revision.
     pub async fn put(&self, key: &[u8], value: &[u8], lease: Option<LeaseId>) -> Result<i64, EtcdError> {
         let mut client = self.raw();

@@ -29,7 +29,6 @@ pub mod kv;
 pub mod links;
 pub mod lock;
 pub mod metrics;
-pub mod mirror;
 pub mod observation;
 pub mod observe;
 pub mod ops;

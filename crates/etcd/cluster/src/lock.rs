@@ -113,11 +113,6 @@ impl EtcdLock {
         self.access.send_replace(access.clone());
     }
 
-    /// The lease of the lock. Other keys can be attached to it, to be deleted together with the lock.
-    pub fn lease(&self) -> LeaseId {
-        self.lease
-    }
-
     /// Whether the lease may have expired. Then nothing may be done any more that needs the lock.
     pub fn is_lost(&self) -> bool {
         self.validity.has_expired()

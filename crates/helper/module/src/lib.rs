@@ -278,9 +278,6 @@ pub fn run_local(job: &Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel)
 pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Result<Dict, Panicked> {
     let module = job.module.clone();
     let keep = job.keep.clone();
-    if let Some(keep) = keep.as_ref().filter(|keep| keep.ends) {
-        quorate_protocol::result_store::store_start(keep);
-    }
     let directory = job.cwd.clone().filter(|_| job.async_.is_none());
     let ended = catch_unwind(AssertUnwindSafe(|| match &directory {
         Some(directory) => {
@@ -296,7 +293,7 @@ pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Res
         result.as_dict().cloned().unwrap_or_default()
     });
     if let (Some(keep), Ok(result)) = (&keep, &ended)
-        && quorate_protocol::result_store::should_store(keep, result)
+        && !result.get("failed").is_some_and(Value::is_truthy)
     {
         quorate_protocol::result_store::store(keep, result);
     }

@@ -5,7 +5,7 @@
 pub struct PackedHelper {
     /// The architecture, as `uname -m` prints it.
     pub arch: &'static str,
-    /// The beginning of its hash. All controllers of a fleet must have the same.
+    /// The beginning of its hash.
     pub name: &'static str,
     /// The name of the file with the same helper for another architecture, which stands for `ARCH`.
     pub file: &'static str,

@@ -33,8 +33,6 @@ const MAX_AGE: Duration = Duration::from_hours(7 * 24);
 const MAX_FILE_BYTES: u64 = 64 << 20;
 /// Length of the nonce before each encrypted record, in bytes.
 const NONCE_LENGTH: usize = 12;
-/// Suffix of the marker file that notifies a helper that another one has taken over.
-const TAKEN_OVER: &str = ".over";
 /// How long a reader waits for the helper of an interrupted run to end before it reads the file anyway.
 const READER_WAIT: Duration = Duration::from_secs(10);
 
@@ -45,9 +43,6 @@ pub struct StoreRequest {
     pub seal: [u8; 32],
     /// The run's name for the job.
     pub name: String,
-    /// Whether the job's run continues over another connection if this one breaks. If so, the job runs to its end, and
-    /// its start and its failure are stored, too.
-    pub ends: bool,
 }
 
 impl std::fmt::Debug for StoreRequest {
@@ -62,22 +57,6 @@ struct State {
     runs: HashSet<String>,
     /// The file that results are written to, with its stem.
     open: Option<(String, File)>,
-}
-
-/// Whether the connection to the controller has ended. Failures after that may be caused by missing content.
-static CONTROLLER_LEFT: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
-
-/// Records that the connection to the controller has ended: from now on, a failure is stored only if it has the exit
-/// status of a program.
-pub fn controller_left() {
-    CONTROLLER_LEFT.store(true, std::sync::atomic::Ordering::Release);
-}
-
-/// Whether a result should be stored for a later request.
-pub fn should_store(keep: &StoreRequest, result: &Dict) -> bool {
-    let failed = result.get("failed").is_some_and(quorate_value::Value::is_truthy);
-    let controller_left = CONTROLLER_LEFT.load(std::sync::atomic::Ordering::Acquire);
-    !failed || (keep.ends && (!controller_left || result.contains_key("rc")))
 }
 
 static STATE: Mutex<Option<State>> = Mutex::new(None);
@@ -162,11 +141,6 @@ fn remove_old_files(folder: &Path) {
 /// The only key in the record of a job that has begun but not ended.
 pub const BEGUN: &str = "_begun";
 
-/// Records that a job has begun.
-pub fn store_start(keep: &StoreRequest) {
-    store(keep, &quorate_value::dict! {BEGUN => true});
-}
-
 /// Stores a result. Errors are ignored: if the result is missing later, the task runs again.
 pub fn store(keep: &StoreRequest, result: &Dict) {
     let Ok(plain) = postcard::to_allocvec(&(&keep.name, result)) else { return };
@@ -213,36 +187,6 @@ pub fn read(seals: &[[u8; 32]]) -> Vec<(String, Dict)> {
     found
 }
 
-/// Takes over from the other helpers of these runs on this host: they start no more jobs, finish the running ones and
-/// exit. Returns when all of them have exited.
-pub fn take_over(seals: &[[u8; 32]]) {
-    let own = format!(".{}", std::process::id());
-    for path in seals.iter().flat_map(|seal| result_files(&file_stem(seal))) {
-        let name = path.to_string_lossy().into_owned();
-        if name.ends_with(TAKEN_OVER) || name.ends_with(&own) {
-            continue;
-        }
-        let Ok(file) = File::open(&path) else { continue };
-        let over = PathBuf::from(format!("{name}{TAKEN_OVER}"));
-        while rustix::fs::flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK) {
-            if !over.exists() {
-                // a helper that cannot be notified exits when its connection ends
-                File::options().append(true).create(true).mode(0o600).open(&over).ok();
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        std::fs::remove_file(over).ok();
-    }
-}
-
-/// Whether another helper has taken over from this one.
-pub fn is_taken_over() -> bool {
-    let state = state();
-    let Some((stem, _)) = state.as_ref().and_then(|state| state.open.as_ref()) else { return false };
-    let name = format!("{stem}.{}{TAKEN_OVER}", std::process::id());
-    candidate_folders().iter().any(|folder| folder.join(&name).exists())
-}
-
 /// Reads a file when the helper that writes it has exited, or after [`READER_WAIT`]: a helper whose controller was
 /// killed first finishes its running jobs.
 fn read_when_complete(path: &Path) -> Option<Vec<u8>> {
@@ -266,7 +210,6 @@ fn result_files(stem: &str) -> Vec<PathBuf> {
             .flatten()
             .flatten()
             .filter(|entry| entry.file_name().to_string_lossy().starts_with(stem))
-            .filter(|entry| !entry.file_name().to_string_lossy().ends_with(TAKEN_OVER))
             .map(|entry| entry.path())
             .collect::<Vec<_>>()
     };
@@ -318,7 +261,7 @@ mod tests {
             assert!(output.status.success() && text.contains("1 passed"), "{text}");
             return;
         }
-        let keep = |name: &str| StoreRequest { seal: [3; 32], name: name.into(), ends: false };
+        let keep = |name: &str| StoreRequest { seal: [3; 32], name: name.into() };
         store(&keep("first"), &dict! {"rc" => 0i64});
         store(&keep("large"), &dict! {"stdout" => "x".repeat(100_000)});
         store(&keep("last"), &dict! {"rc" => 0i64});

@@ -34,9 +34,6 @@ pub(super) fn run_failure(call: &ActionCall<'_>, error: JobError) -> TaskFailure
     }
 }
 
-/// How many times a task may continue on another controller of the fleet.
-const MAX_TAKEOVERS: usize = 5;
-
 fn job(call: &ActionCall<'_>, name: &str, args: Dict) -> Job {
     job_at(call, call.target, name, args)
 }
@@ -275,32 +272,17 @@ async fn run_module(
             {
                 return Ok(result);
             }
-            let fleet = call.run.pool.fleet();
             let seal = call.run.journal.get().and_then(|journal| journal.result_key());
-            let seal = fleet.map(|fleet| fleet.result_key()).or(seal);
-            job.keep = seal.map(|seal| StoreRequest { seal, name, ends: fleet.is_some() });
-        } else if call.run.pool.fleet().is_some() {
-            job.keep = keep_for_takeover(call);
+            job.keep = seal.map(|seal| StoreRequest { seal, name });
         }
-        let retry = over_fleet(call).then(|| (job.clone(), blobs.clone()));
-        return match (pipelined.run(call.run, &link, job, blobs).await, retry) {
-            (Some(Err(JobError::Lost(error))), Some((job, blobs))) => {
-                continue_after_takeover(call, job, blobs, error).await
-            }
-            (Some(result), _) => result.map_err(|e| run_failure(call, e)),
-            (None, _) => Err(TaskFailure::default()),
+        return match pipelined.run(call.run, &link, job, blobs).await {
+            Some(result) => result.map_err(|e| run_failure(call, e)),
+            None => Err(TaskFailure::default()),
         };
     }
-    let mut link = link(call).await?;
+    let link = link(call).await?;
     let Some((limit, poll)) = detached else {
-        job.keep = keep_for_takeover(call);
-        let retry = over_fleet(call).then(|| (job.clone(), blobs.clone()));
-        return match (link.run(job, blobs, None).await, retry) {
-            (Err(JobError::Lost(error)), Some((job, blobs))) => {
-                continue_after_takeover(call, job, blobs, error).await
-            }
-            (result, _) => result.map_err(|e| run_failure(call, e)),
-        };
+        return link.run(job, blobs, None).await.map_err(|e| run_failure(call, e));
     };
     let jid = format!("j{}.{}", rand_digits(), std::process::id());
     job.async_ = Some(AsyncSpec { jid: jid.clone(), limit, dir: Some(async_dir.clone()) });
@@ -344,8 +326,6 @@ async fn run_module(
             }
             Ok(_) => report("POLL", " started=True finished=False"),
             Err(error) if Instant::now() > deadline => return Err(run_failure(call, error)),
-            // the job continues on the host; another controller of the fleet can read its status
-            Err(_) if over_fleet(call) => link = self::link(call).await?,
             Err(_) => {}
         }
         if Instant::now() > deadline {
@@ -357,79 +337,6 @@ async fn run_module(
             return Err(failure);
         }
     }
-}
-
-/// Whether another controller of a fleet connects to the host.
-fn over_fleet(call: &ActionCall<'_>) -> bool {
-    call.target.kind == quorate_connect::ConnectionKind::Ssh && call.run.pool.fleet().is_some()
-}
-
-/// Lets the host store the result of a job, so that another controller of the fleet can read it if the current one is
-/// lost. Only this run can read it.
-fn keep_for_takeover(call: &ActionCall<'_>) -> Option<StoreRequest> {
-    if call.check
-        || call.no_log
-        || !over_fleet(call)
-        || quorate_playbook::playbook::actions::runs_again(call.step.module())
-    {
-        return None;
-    }
-    let name = format!("once-{}", hex(&quorate_playbook::os::random::<16>().ok()?));
-    Some(StoreRequest { seal: call.run.pool.fleet()?.result_key(), name, ends: true })
-}
-
-/// Whether a module may have another effect each time it runs.
-fn may_repeat_effects(module: &str) -> bool {
-    matches!(
-        module,
-        "command" | "shell" | "script" | "raw" | "expect" | "postgresql_query" | "quorate_foreign"
-    ) || quorate_module::catalogue::find(module).is_none()
-}
-
-/// Continues a job after the controller that had the host was lost, and another one of the fleet has taken the host
-/// over. A job that has ended is not repeated. If it has begun and its result is unknown, the task fails, as after any
-/// lost connection, unless the job can be repeated safely.
-async fn continue_after_takeover(
-    call: &ActionCall<'_>,
-    job: Job,
-    blobs: Vec<Blob>,
-    lost: quorate_connect::ConnectError,
-) -> Result<Dict, TaskFailure> {
-    use quorate_connect::WorkerOutcome;
-    let Some(fleet) = call.run.pool.fleet() else { return Err(connection_failure(call.step, &lost)) };
-    let only_reads = call.check || quorate_playbook::playbook::actions::runs_again(call.step.module());
-    let is_repeatable = !may_repeat_effects(quorate_playbook::playbook::short_name(&job.module));
-    let mut lost = lost;
-    // the earlier job for which this one waited has ended
-    let job = Job { after: None, ..job };
-    for _ in 0..MAX_TAKEOVERS {
-        if call.run.interrupted.load(std::sync::atomic::Ordering::Relaxed) > 1 || fleet.is_lost() {
-            break;
-        }
-        let link = link(call).await?;
-        let outcome = match &job.keep {
-            Some(keep) => fleet.job_outcome(call.target, call.become_, &keep.name),
-            None if only_reads => WorkerOutcome::Never,
-            None => WorkerOutcome::Unknown,
-        };
-        match outcome {
-            WorkerOutcome::Ended(result) => return Ok(result),
-            WorkerOutcome::Unknown if !is_repeatable || job.keep.is_none() => {
-                let mut error = lost;
-                error.message = format!(
-                    "{}; it is unknown whether this task was done: another controller has taken over the host, and did not run it again",
-                    error.message
-                );
-                return Err(connection_failure(call.step, &error));
-            }
-            WorkerOutcome::Unknown | WorkerOutcome::Never => {}
-        }
-        match link.run(job.clone(), blobs.clone(), None).await {
-            Err(JobError::Lost(error)) => lost = error,
-            result => return result.map_err(|e| run_failure(call, e)),
-        }
-    }
-    Err(connection_failure(call.step, &lost))
 }
 
 /// The name under which a host stores the result of a job, so that a resumed run finds it. It depends on the task, the

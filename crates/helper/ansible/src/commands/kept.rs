@@ -10,12 +10,9 @@ use quorate_value::{Value, dict};
 pub struct Kept;
 
 static SPEC: Spec = Spec::new("_kept", "Returns the results of tasks from interrupted runs.")
-    .params(&[
-        Param::list("seals", ParamType::Str)
-            .hidden()
-            .doc("IDs of the interrupted runs; set by the controller."),
-        Param::bool("take_over").hidden().doc("Ends the helpers of these runs first; set by the controller."),
-    ])
+    .params(&[Param::list("seals", ParamType::Str)
+        .hidden()
+        .doc("IDs of the interrupted runs; set by the controller.")])
     .check(CheckSupport::Full)
     .visible_to_others();
 
@@ -28,9 +25,6 @@ impl Module for Kept {
         let seals = args.value("seals").and_then(Value::as_list).unwrap_or_default();
         let seals: Vec<[u8; 32]> =
             seals.iter().filter_map(|seal| hash_from_hex(seal.as_str().unwrap_or_default())).collect();
-        if args.bool("take_over") {
-            quorate_protocol::result_store::take_over(&seals);
-        }
         let found = quorate_protocol::result_store::read(&seals).into_iter();
         let entries: Vec<Value> = found
             .map(|(name, result)| Value::dict(dict! {"name" => name, "result" => Value::dict(result)}))
