@@ -9,7 +9,7 @@ all:
         10.10.10.10: { etcd_seq: 1 }
         10.10.10.11: { etcd_seq: 2 }
         10.10.10.12: { etcd_seq: 3 }
-      # etcd_safeguard forbids that etcd.yml purges members that live, to build the cluster anew.
+      # etcd_safeguard refuses each purge but that of -t etcd_purge.
       vars: { etcd_cluster: etcd, etcd_safeguard: true }
 
     # PostgreSQL: one group a cluster, below `pgsql`. pg_role says who starts first, not who leads later.

@@ -24,7 +24,7 @@
       when: etcd_apps is defined and inventory_hostname == etcd_speaker
 
 - name: etcd-auth configure the logins of Patroni and vip-manager
-  hosts: pgsql
+  hosts: "{{ etcd_auth_logins_of | default('pgsql') }}"
   gather_facts: true
   gather_subset: ['!all', '!min', distribution]
   become: true

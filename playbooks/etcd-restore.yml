@@ -19,6 +19,11 @@
   roles:
     - etcd_restore
   tasks:
+    - ansible.builtin.import_role:
+        name: etcd_auth
+        tasks_from: due
+      when: groups.etcd_clients_due is defined and etcd_restore | default('') == etcd_cluster
+
     - name: Report that backup timers may be missing
       ansible.builtin.debug:
         msg: if a host was installed again, it has no backup timer until the next `quorate sync`
@@ -28,6 +33,13 @@
 
 - ansible.builtin.import_playbook: etcd-clients.yml
   when: groups['etcd_clients_due'] is defined
+
+- ansible.builtin.import_playbook: etcd-auth.yml
+  vars:
+    etcd_auth_optional: true
+    etcd_auth_logins_of: etcd_auth_due_logins
+    quorate_beyond_limit: false
+  when: groups.etcd_auth_due is defined
 
 - ansible.builtin.import_playbook: etcd-verify.yml
   when: groups['etcd_clients_due'] is defined and etcd_restore | default('') == etcd_cluster

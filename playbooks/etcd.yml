@@ -17,9 +17,9 @@
 #
 # Without tags:
 #   ./etcd.yml
-#       create the cluster. One that exists is PURGED first, unless etcd_safeguard is on
-#   ./etcd.yml -e etcd_init=existing
-#       apply the inventory to a running cluster, with the restarts that this needs
+#       create the cluster. If it runs, apply the inventory, with the restarts that this needs
+#   ./etcd.yml -e etcd_clean=true
+#       PURGE the cluster and create an empty one, unless etcd_safeguard protects it
 #
 # Add a member, once the inventory has its host:
 #   quorate etcdctl member add NAME --learner=true --peer-urls=https://HOST:2380
@@ -55,6 +55,12 @@
       when: etcd_new and inventory_hostname == etcd_speaker
       tags: etcd_launch
 
+    - ansible.builtin.import_role:
+        name: etcd_auth
+        tasks_from: due
+      when: (etcd_new or etcd_applies | default(false)) and etcd_rest == []
+      tags: etcd_launch
+
     - name: Find the Patronis of an earlier cluster
       etcd_client_plan:
         request: hosts
@@ -82,6 +88,14 @@
     - ansible.builtin.import_role:
         name: etcd_clients
         tasks_from: pgsql
+
+- ansible.builtin.import_playbook: etcd-auth.yml
+  vars:
+    etcd_auth_optional: true
+    etcd_auth_logins_of: etcd_auth_due_logins
+    quorate_beyond_limit: false
+  when: groups.etcd_auth_due is defined
+  tags: etcd_launch
 
 - ansible.builtin.import_playbook: etcd-verify.yml
   vars:

@@ -289,12 +289,10 @@ fn save(
     let shape = &args.shape;
     let asked = super::play::resume::request_of(&args.playbooks, &args.tags, &args.skip_tags, None, shape)
         .map_err(|e| cannot(&e))?;
-    let at =
-        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let plan = Plan {
         version: quorate_journal::forecast::VERSION,
         quorate: env!("CARGO_PKG_VERSION").to_owned(),
-        at,
+        at: quorate_journal::forecast::planned_at(),
         place: Some(quorate_playbook::place::RunLocation::here().clone()),
         asked,
         inputs: super::play::resume::inputs(project, shape).all().into_iter().collect(),

@@ -464,7 +464,7 @@ impl<'a> KnownNames<'a> {
             || self.values().words.contains(name)
     }
 
-    /// Reports such variables. One that is no near miss of ours belongs to another project, and only protects the clusters.
+    /// Reports such variables. One that is no near miss of ours belongs to another project.
     fn unused_by_roles(&self, unused: Vec<(String, Span)>, found: &mut Vec<Diag>) {
         if unused.is_empty() {
             return;
@@ -482,14 +482,6 @@ impl<'a> KnownNames<'a> {
             let error =
                 Diag::error("E0313", format!("no role has a variable `{name}`, and nothing else uses it"));
             found.push(error.at(span).label("set here").did_you_mean(&name, near));
-        }
-
-        let shared = &self.project.shared;
-        if let Some((name, _)) = of_others.first()
-            && !shared.options.ansible_mode
-            && !shared.options.lenient
-        {
-            shared.variable_of_others.set(name.clone()).ok();
         }
 
         // An operation on etcd is not expected to apply the settings of PostgreSQL.

@@ -11,6 +11,7 @@ mod expressions;
 
 use super::common::{self, CommonArgs, Project};
 use super::project;
+use super::unknown_names::is_of_a_tool;
 use quorate_run::Playbook;
 use quorate_system::shlex::quote;
 use quorate_vars::shipped;
@@ -18,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 /// Records the mistakes for the guard. `tags` are the values of `-t`, as they were typed.
 pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], flags: &CommonArgs) {
-    if project.shared.options.ansible_mode {
+    if project.shared.options.lenient {
         return;
     }
 
@@ -38,7 +39,13 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
         }
     }
 
+    // Under Ansible's names, jobs get variables for many playbooks, so only etcd.yml has to read them all.
+    let is_ours = books
+        .iter()
+        .flat_map(|book| &book.plays)
+        .any(|play| shipped::contains(&play.file) && play.file.ends_with("etcd.yml"));
     let mut names = common::names(&project.shared.extra);
+    names.retain(|name| (is_ours || !project.shared.options.ansible_mode) && !is_of_a_tool(name));
     names.retain(|name| !expressions::reads(project, books, name));
     if !names.is_empty() && books.iter().all(is_operation) {
         let settings = super::schema::role_variables();
@@ -53,7 +60,7 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
 }
 
 /// Whether it is the playbook of a command such as `restore`. Each variable of the roles is right there: the command reads some
-/// itself, such as those for S3, and none was needed to keep the run small. `etcd.yml` rebuilds the cluster unless it is told not to.
+/// itself, such as those for S3, and none was needed to keep the run small. `etcd.yml` purges whatever its tags and variables select.
 fn is_operation(book: &Playbook) -> bool {
     let has_its_name =
         |path: &Path| shipped::playbooks().any(|name| name != "etcd.yml" && path.ends_with(name));

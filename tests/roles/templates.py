@@ -84,14 +84,13 @@ def member(text: str) -> Vars:
         "etcd_wal": f"{path}-log/wal",
         "etcd_top": path,
         "etcd_client_ca": f"{path}/ca.crt",
-        "etcd_token": text,
         "etcd_log_outputs": [text],
         "etcd_extra_config": {"discovery-srv": text},
         "etcd_only_flags": [f"--name={text}"],
         "etcd_endpoints": URLS,
         "etcd_listen_urls": {"client": URLS, "peer": URLS},
         "etcd_runner": {"is_unit": True, "is_process": True},
-        "etcd_setup": {"is_new_cluster": True},
+        "etcd_setup": {"is_new_cluster": True, "token": text},
         "etcd_program": "/bin/true",
         "etcd_joining": True,
         **dict.fromkeys(["etcd_advertised", "etcd_announced", "etcd_listed", "etcd_quota_bytes", "etcd_fingerprint"], "1"),
@@ -102,7 +101,7 @@ def member(text: str) -> Vars:
 def etcd_conf(read: Any, given: Vars) -> Pairs:
     yield read["name"], given["etcd_me"]["name"]
     yield [read["data-dir"], read["wal-dir"]], [given["etcd_data"], given["etcd_wal"]]
-    yield read["initial-cluster-token"], given["etcd_token"]
+    yield read["initial-cluster-token"], given["etcd_setup"]["token"]
     yield read["listen-client-urls"], ",".join(URLS)
     yield read["client-transport-security"]["trusted-ca-file"], given["etcd_client_ca"]
     yield read["peer-transport-security"]["key-file"], given["etcd_top"] + "/etc/etcd/server.key"

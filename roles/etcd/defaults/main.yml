@@ -9,30 +9,31 @@
 #   etcd_address   address at which clients and other members connect. Default: ansible_host, or else the host's name
 #   etcd_peer_address   address at which other members connect, if they have a network of their own. Default: etcd_address
 #   etcd_peer_tls  whether the members of an imported cluster use TLS with each other. Default: etcd_tls
+#   etcd_clean     true: etcd.yml saves a snapshot of a running cluster, purges it and creates a new one. false: `-t etcd_clean` and
+#                  `quorate destroy` are refused. Default: etcd.yml applies the inventory to a running cluster
 #   etcd_host_count   number of all hosts of the cluster; a job of AWX needs it to create, restore or recover one
 #   etcd_zone      location of the host (a site, a rack): etcd-check.yml reports which of them must not fail. Default: none
 
 # ── The member ──────────────────────────────────────────────────────────────────────────────────────────────
-etcd_init: new              # new: bootstrap a cluster. existing: join a running one, after `etcdctl member add`
+etcd_init: new              # new: create the cluster, unless it runs. existing: join a running one, after `etcdctl member add`
 etcd_port: 2379             # port for clients
 etcd_peer_port: 2380        # port for other members
 etcd_firewall: check        # check: try the ports before a member is created; open: also open them in ufw, firewalld or nftables; ignore
 etcd_listen: []             # IP addresses to listen on for clients; empty: etcd_address and 127.0.0.1 (for a name, 0.0.0.0). ['::']: all addresses, IPv4 too
 etcd_peer_listen: []        # the same for other members; empty: etcd_peer_address
-etcd_token: "{{ etcd_cluster | default('') }}"  # initial-cluster-token; each cluster needs a different one, since the cluster's ID is made from it
+etcd_token: "{{ etcd_cluster | default('') }}"  # how initial-cluster-token begins; the time of the founding follows, so that each cluster has an ID of its own
 etcd_tls: true              # false: plain HTTP on both ports, without authentication of clients and members; only for an isolated network
 etcd_server_ca_file: ""     # PEM file on the controller with a company's root CA, which signs only the certificates of the client port; empty: none
 etcd_sans: []               # additional names in the host's certificate, as IP:… or DNS:…
 
 # ── Protection and backups ──────────────────────────────────────────────────────────────────────────────────
-etcd_clean: true            # true: etcd.yml saves a snapshot of a running cluster, purges it and creates a new one
-etcd_safeguard: false       # true: etcd.yml never purges a running cluster, even if etcd_clean is true; only `-t etcd_purge` does. Set it wherever data matters
+etcd_safeguard: false       # true: an order to purge is refused, except `-t etcd_purge`. Set it wherever data matters
 etcd_keep: false            # true: the member was not set up by Quorate; its unit, files and certificates are not changed
 etcd_backup_dir: "{{ inventory_dir }}/files/backup/{{ etcd_cluster }}"  # folder for snapshots, on the controller
 etcd_backup_passphrase: ""  # file on the controller with a passphrase, which encrypts all snapshots; empty: they are not encrypted
 etcd_backup_kubernetes: false   # true: etcd-backup.yml also saves the PKI and the encryption configuration of Kubernetes; needs the passphrase
 etcd_backup_keep: 14        # number of snapshots of a cluster that etcd-backup.yml keeps
-etcd_backup_retention: {}   # also keep one snapshot for each of the last hours, days and weeks, in numbers such as {hourly: 24, daily: 14, weekly: 8}
+etcd_backup_retention: { hourly: 24, daily: 14, weekly: 8 }  # also keep the last snapshot of each of so many hours, days and weeks
 etcd_backup_compress: false # true: compress snapshots with gzip
 etcd_backup_from: ""        # host whose member sends the snapshot of etcd-backup.yml; empty: one whose data agrees with another's
 etcd_backup_max_age: 0      # s; etcd-backup.yml saves no new snapshot if the newest is younger
@@ -41,7 +42,6 @@ etcd_purge_keep: 3          # number of purged data directories to keep on a hos
 
 # ── Source of the programs ──────────────────────────────────────────────────────────────────────────────────
 etcd_source: package        # package: from the hosts' repositories. release: official tarballs from etcd_release_url. file: the tarballs in etcd_files
-etcd_source_fallback: ""    # package: new members get the package if the controller cannot download the release; empty: the run fails
 etcd_version: ""            # release for new members, such as 3.6.14. Only etcd-upgrade.yml changes the release of members that have data
 etcd_release_url: https://github.com/etcd-io/etcd/releases/download  # or a mirror, or a folder on the controller, that contains vX.Y.Z/
 etcd_files: []              # official tarballs on the controller, with their original names

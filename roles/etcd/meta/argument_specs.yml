@@ -63,7 +63,7 @@ argument_specs:
       etcd_token:
         type: str
         default: "{{ etcd_cluster | default('') }}"
-        description: etcd's initial-cluster-token. Each cluster needs a different one, since the cluster's ID is made from it.
+        description: How etcd's initial-cluster-token begins. The time of the founding follows, so that each cluster has an ID of its own.
       etcd_server_ca_file:
         type: str
         default: ""
@@ -75,8 +75,9 @@ argument_specs:
         description: Additional names in the host's certificate, as `IP:…` or `DNS:…`.
       etcd_clean:
         type: bool
-        default: true
-        description: Whether etcd.yml purges a running cluster, after a snapshot, and creates a new one.
+        description: >-
+          With true, etcd.yml purges a running cluster, after a snapshot, and creates a new one. With false, `-t etcd_clean` and
+          `quorate destroy` are refused. Without a value, etcd.yml applies the inventory to a running cluster.
       etcd_safeguard:
         type: bool
         default: false
@@ -103,8 +104,8 @@ argument_specs:
         description: Number of snapshots of a cluster that etcd-backup.yml keeps.
       etcd_backup_retention:
         type: dict
-        default: {}
-        description: "Also keep one snapshot for each of the last hours, days and weeks, in numbers such as {hourly: 24, daily: 14, weekly: 8}."
+        default: { hourly: 24, daily: 14, weekly: 8 }
+        description: Also keep the last snapshot of each of so many hours, days and weeks.
       etcd_backup_compress:
         type: bool
         default: false
@@ -161,11 +162,6 @@ argument_specs:
         choices: [package, release, file]
         default: package
         description: "Source of etcd's programs: the hosts' package repositories, an official release (etcd_release_url), or the tarballs in etcd_files. Containers use etcd_image instead."
-      etcd_source_fallback:
-        type: str
-        choices: ["", package]
-        default: ""
-        description: Source for new members if the controller cannot download the release. If empty, the run fails.
       etcd_version:
         type: str
         default: ""

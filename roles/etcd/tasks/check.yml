@@ -1,5 +1,11 @@
 # Whether this run may continue. If one host refuses, the play ends on all hosts.
 
+# The planner's steps know whether they create a cluster.
+- name: Apply the inventory to the cluster that runs
+  ansible.builtin.set_fact:
+    etcd_applies: true
+  when: etcd_next is not defined and etcd_setup.applies
+
 # Clusters of two inventories may have the same name, so clusters are compared by their members.
 - name: Get the members of the cluster that runs on this host
   ansible.builtin.command:

@@ -74,7 +74,7 @@
           block:
             - ansible.builtin.import_tasks: cert_issue.yml
               vars:
-                etcd_trust_is_checked: "{{ etcd_init == 'existing' and etcd_host.clock is defined }}"
+                etcd_trust_is_checked: "{{ etcd_existing and etcd_host.clock is defined }}"
               tags: etcd_cert_issue
             - ansible.builtin.import_tasks: cert_copy.yml
               tags: etcd_cert_copy
@@ -91,11 +91,3 @@
 
     - ansible.builtin.import_tasks: register.yml
       tags: etcd_register
-
-    - name: Report that clients are not authenticated yet
-      ansible.builtin.debug:
-        msg: "cluster {{ etcd_cluster }} does not authenticate its clients yet, although etcd_auth is true. Run {{ lookup('quorate.command', 'auth') }} before clients use the cluster"
-      vars:
-        quorate_summary: true
-      when: etcd_do.main.lacks_authentication
-      tags: etcd_launch

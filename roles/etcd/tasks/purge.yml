@@ -69,6 +69,17 @@
       delay: 1
       when: etcd_do.purge.waits and not ansible_check_mode
 
+    # Clients write until the members stop. If this fails, the data that is moved aside is never deleted.
+    - name: Add the last writes to the snapshot
+      etcd_snapshot:
+        dest: "{{ etcd_saved.dest }}"
+        compress: "{{ etcd_backup_compress }}"
+        passphrase_file: "{{ etcd_backup_passphrase or omit }}"
+        stopped: "{{ etcd_do.purge.hosts }}"
+      register: etcd_completed
+      failed_when: false
+      when: etcd_do.purge.saves and etcd_saved.dest is defined and not ansible_check_mode
+
     - name: Move the data aside
       etcd_volume:
         action: empty

@@ -70,7 +70,9 @@ etcd_warnings: "{{ lookup('quorate.etcd', 'inventory_warnings') }}"
 
 # `-t etcd_clean` and `-t etcd_purge` remove a cluster; any other run that purges it also rebuilds it.
 etcd_removing: "{{ ansible_run_tags | intersect(['etcd_clean', 'etcd_purge']) | length > 0 }}"
-etcd_may_clean: "{{ etcd_clean | bool and not etcd_safeguard | bool and not etcd_keep | bool }}"
+# These tags are an order to purge, and so is `etcd_clean: true`. With false, only `-t etcd_purge` is obeyed.
+etcd_may_clean: "{{ etcd_clean | default(etcd_removing) | bool and not etcd_safeguard | bool and not etcd_keep | bool }}"
+etcd_existing: "{{ etcd_init == 'existing' or etcd_applies | default(false) }}"
 
 etcd_known: "{{ hostvars[etcd_speaker].etcd_cluster_seen }}"
 etcd_entry: "{{ lookup('quorate.etcd', 'entry') }}"    # this host in the member list
@@ -86,11 +88,12 @@ etcd_setup_input:
   member: "{{ etcd_me.name }}"
   peer: "{{ etcd_me.peer }}"
   peers: "{{ etcd_members.values() | map(attribute='peer') | list }}"
-  existing: "{{ etcd_init == 'existing' }}"
+  existing: "{{ etcd_existing }}"
   purpose: "{{ lookup('quorate.etcd', 'purpose') }}"
+  is_ordered: "{{ etcd_removing or etcd_clean | default(false) | bool }}"
   may_purge: "{{ etcd_may_clean }}"
   protection: "{{ lookup('quorate.etcd', 'protection') }}"
-  token: "{{ etcd_token | string }}"
+  token: "{{ '' if etcd_token is none else etcd_token | string }}"
   data: "{{ etcd_data }}"
   quota: "{{ etcd_quota_bytes }}"
   configures: "{{ etcd_conf_file is defined or not etcd_runner.is_unit or etcd_keeps_unit }}"

@@ -3,7 +3,7 @@
 etcd_backup_copy: ""        # second location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)
 etcd_backup_copy_keep: "{{ etcd_backup_keep }}"   # number of snapshots to keep there
 etcd_backup_copy_retention: "{{ etcd_backup_retention }}"   # hours, days and weeks whose last snapshot is kept there, too
-etcd_backup_copy_plain: false # true: copy plain snapshots, although earlier ones are encrypted
+etcd_backup_copy_plain: false # true: copy plain snapshots, although they leave the controller, or earlier ones are encrypted
 etcd_backup_accept: false   # true: the present data is right, although the cluster had another ID or a higher revision before
 etcd_backup_keys: true      # true: each encrypted snapshot has an encrypted archive of the project's keys and passwords
 etcd_backup_test: false     # true: restore the newest snapshot into a temporary member, and read its keys

@@ -17,7 +17,7 @@ argument_specs:
       etcd_backup_copy_plain:
         type: bool
         default: false
-        description: Copy plain snapshots to the second location, although earlier ones are encrypted.
+        description: Copy plain snapshots to the second location, although that is another machine, or earlier ones are encrypted.
       etcd_backup_accept:
         type: bool
         default: false

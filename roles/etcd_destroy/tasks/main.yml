@@ -26,8 +26,8 @@
       ansible.builtin.assert:
         that: etcd_may_clean
         fail_msg: >-
-          cluster {{ etcd_cluster }} is protected, since {{ lookup('quorate.etcd', 'protection') }}. Nothing was changed. To destroy it, first set
-          {{ 'etcd_safeguard: false' if etcd_safeguard | bool else 'etcd_keep: false' if etcd_keep | bool else 'etcd_clean: true' }} in the inventory
+          cluster {{ etcd_cluster }} is protected, since {{ lookup('quorate.etcd', 'protection') }}. Nothing was changed. To destroy it, first
+          {{ 'set etcd_safeguard: false' if etcd_safeguard | bool else 'set etcd_keep: false' if etcd_keep | bool else 'delete etcd_clean' }} in the inventory
         quiet: true
 
     - ansible.builtin.import_role:

@@ -42,7 +42,14 @@ pub(super) fn of(project: &Project, run: &EtcdRun) -> Vec<String> {
                 Command::fixed("restore FILE --bare")
             ),
         };
-        sentences.push(format!("the old keys of cluster {} are GONE. {way_back}", purged.cluster.name()));
+        let unsaved = hosts.iter().find_map(|host| result(host, "etcd_completed", "msg")).map(|why| {
+            format!(
+                "The snapshot may lack the last writes, which the data that was moved aside has: {}. ",
+                str_of(&why)
+            )
+        });
+        let (name, unsaved) = (purged.cluster.name(), unsaved.unwrap_or_default());
+        sentences.push(format!("the old keys of cluster {name} are GONE. {unsaved}{way_back}"));
     }
     sentences
 }

@@ -119,6 +119,7 @@ pub(super) fn read_plan(args: &mut PlayArgs, path: &Path) -> Result<Plan, Comman
     let command = format!("quorate play --plan {}", quorate_system::shlex::quote(&name.to_string()));
     same_place(plan.place.as_ref(), &format!("the plan {name}"), &command)?;
     move_here(&mut plan);
+    forecast::take_time_of(&plan);
     complete(args, &plan.asked, "the plan")?;
     args.is_operation =
         matches!(&plan.asked.playbooks[..], [playbook] if is_of_operation(Path::new(playbook)));

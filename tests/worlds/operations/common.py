@@ -19,7 +19,7 @@ Perform = Callable[[Site, Operator], None]
 Script = TypeVar("Script", bound=Perform)
 FILES_OF_CLIENTS = "patroni|vip-manager|kube-apiserver"
 CONVERGE = "etcd.yml -e etcd_init=existing"
-REBUILD = "etcd.yml -e etcd_safeguard=false"
+REBUILD = "etcd.yml -e etcd_safeguard=false -e etcd_clean=true"
 # The most common cluster of Quorate's own.
 OURS = {"origin": "quorate", "size": "3", "login": "certificates"}
 THREE = plain(**OURS, clients="none|writer")

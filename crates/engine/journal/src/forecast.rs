@@ -801,6 +801,18 @@ fn controls_member(module: &str, args: &Dict) -> bool {
 /// The working directory, and the folder in which the plan that this process runs was made, as text in JSON.
 static MOVED: std::sync::OnceLock<(String, String)> = std::sync::OnceLock::new();
 
+static PLANNED_AT: std::sync::OnceLock<u64> = std::sync::OnceLock::new();
+
+/// One time for the whole run, in seconds since 1970. A plan and the run that carries it out have the same.
+pub fn planned_at() -> u64 {
+    *PLANNED_AT.get_or_init(|| std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs()))
+}
+
+/// Gives this process the time of the plan that it runs.
+pub fn take_time_of(plan: &Plan) {
+    PLANNED_AT.set(plan.at).ok();
+}
+
 /// Lets differences that name paths below `here` have the digests that they had in a plan that was made `there`.
 pub fn compare_as_if_in(here: &str, there: &str) {
     let inside = |folder: &str| {

@@ -5,7 +5,8 @@ use quorate_value::{Str, str_of};
 use std::path::PathBuf;
 
 /// The variables of the roles that name such places.
-const PLACES: [&str; 5] = ["pki_dir", "etcd_secrets", "pg_secrets", "etcd_backup_dir", "etcd_stage"];
+const PLACES: [&str; 6] =
+    ["pki_dir", "etcd_secrets", "pg_secrets", "etcd_backup_dir", "etcd_backup_copy", "etcd_stage"];
 
 /// Called after a task may have created one of the places. Does nothing for a host that is in no cluster.
 pub fn keep_out_of_git(scope: &TaskScope) {
@@ -16,7 +17,8 @@ pub fn keep_out_of_git(scope: &TaskScope) {
     let mut scope = scope.fork();
     scope.view = None;
     let path = |name: &str| {
-        Some(PathBuf::from(str_of(&render::expression(&scope, &Str::new(name).trusted()).ok()?)))
+        let text = str_of(&render::expression(&scope, &Str::new(name).trusted()).ok()?);
+        (!text.is_empty()).then(|| PathBuf::from(text))
     };
     let Some(project) = path("inventory_dir | default('.', true)") else { return };
     if let Some(inventory) = &scope.shared.options.first_inventory

@@ -4,7 +4,7 @@
 //! boolean, and `| bool` then reads it as false. Here the value is converted whenever it is read.
 //! The templates of other playbooks see the value as it is written.
 //!
-//! **Invariant:** a cluster may be purged only by values that allowed it in every release.
+//! **Invariant:** an unclear value never allows a purge.
 
 use super::{TaskScope, render, shipped};
 use quorate_module::args::{self, CheckedOn};
@@ -116,7 +116,7 @@ pub fn convert(name: &str, value: Value) -> Result<Value> {
 /// The warning for a protection whose value is unclear, and which therefore protects.
 pub fn doubt(name: &str, value: &Value) -> Option<String> {
     let is_clear = match (name, value) {
-        // Release 0.5.0 has read the other spellings of true, such as `y`, as false.
+        // Ansible's `bool` reads the other spellings of true, such as `y`, as false.
         (CLEAN, Value::Str(_)) if value.to_bool_loose() == Some(true) => {
             ["true", "yes", "on", "1"].contains(&str_of(value).to_lowercase().as_str())
         }

@@ -215,8 +215,6 @@ pub struct SharedVars {
     pub extra: Arc<Dict>,
     /// Likely mistakes in the command line that make the run reach further than it was meant to, each with its cure.
     pub widening_mistakes: OnceLock<Vec<String>>,
-    /// A variable of the inventory that has the prefix of a shipped role, and that only another project knows.
-    pub variable_of_others: OnceLock<String>,
     /// Vault passwords.
     pub vault: quorate_vault::VaultSecrets,
     /// Decrypted values of `!vault` in YAML. Decryption takes milliseconds, and templates read variables often.
@@ -259,7 +257,6 @@ impl SharedVars {
             loader: OnceLock::new(),
             extra,
             widening_mistakes: OnceLock::new(),
-            variable_of_others: OnceLock::new(),
             vault,
             opened: RwLock::default(),
             plugins,

@@ -15,15 +15,25 @@ use std::path::Path;
 /// Operations save snapshots that only the next backup copies, so the copies may be this far behind.
 const BEHIND: SignedDuration = SignedDuration::from_hours(26);
 
-const NOT_ENCRYPTED: &str = "it is not encrypted, and earlier ones are. Add --passphrase-file FILE, or set \
-    etcd_backup_passphrase in the inventory. To copy plain snapshots from now on: -e etcd_backup_copy_plain=true";
+/// Why a location gets no plain snapshot, unless the user has declined encryption.
+fn refusal_of_plain(to: &Location, all: &Catalogue) -> Option<io::Error> {
+    let why = match (to.is_remote(), all.is_encrypted()) {
+        (true, _) => "it would leave this machine",
+        (false, true) => "earlier ones are",
+        (false, false) => return None,
+    };
+    Some(io::Error::other(format!(
+        "it is not encrypted, and {why}. Add --passphrase-file FILE, or set etcd_backup_passphrase in the inventory. To copy \
+         plain snapshots, set etcd_backup_copy_plain: true there"
+    )))
+}
 
 /// Which snapshots the second location gets.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Policy {
     /// Which ones it keeps.
     pub retention: Retention,
-    /// Whether it gets plain ones. `None`: unless earlier ones are encrypted.
+    /// Whether it gets plain ones. `None`: only a folder of this machine does, unless earlier ones are encrypted.
     pub plain: Option<bool>,
 }
 
@@ -66,9 +76,11 @@ pub fn copy_one(snapshot: &Path, owner: &Owner, to: &Location, allows_plain: boo
     if there.files.contains_key(&*name) {
         return Err(io::Error::other(format!("another snapshot there has the name {name}")));
     }
-    let has_encrypted = Catalogue::read(from, owner.clone(), &there).is_encrypted();
-    if has_encrypted && !allows_plain && !file::is_encrypted(snapshot)? {
-        return Err(io::Error::other(NOT_ENCRYPTED));
+    if let Some(refusal) = refusal_of_plain(to, &Catalogue::read(from, owner.clone(), &there))
+        && !allows_plain
+        && !file::is_encrypted(snapshot)?
+    {
+        return Err(refusal);
     }
 
     // The snapshot comes last, so that it is never there without the rest.
@@ -89,15 +101,16 @@ fn is_due(entry: &Entry) -> bool {
 fn copy(from: &Path, owner: &Owner, to: &Location, policy: Policy, check: bool) -> io::Result<Synced> {
     let (there, here) = (to.read(&owner.name)?, file::files_in(from)?);
     let all = Catalogue::read(from, owner.clone(), &there);
-    let takes_plain = policy.plain.unwrap_or_else(|| !all.is_encrypted());
+    let refusal = refusal_of_plain(to, &all).filter(|_| policy.plain.is_none());
+    let takes_plain = policy.plain.unwrap_or(refusal.is_none());
     let lacks = |it: &&Entry| {
         all.copy_of(it).is_none_or(|copy| copy.bytes != it.bytes || copy.facts.sha256 != it.facts.sha256)
     };
     let (mut due, withheld): (Vec<&Entry>, Vec<&Entry>) =
         all.originals().filter(|it| is_due(it)).filter(lacks).partition(|it| takes_plain || it.is_encrypted);
     let newest = all.originals().find(|it| is_due(it)).map(|it| &it.name);
-    if policy.plain.is_none() && withheld.iter().any(|it| Some(&it.name) == newest) {
-        return Err(io::Error::other(NOT_ENCRYPTED));
+    if let Some(refusal) = refusal.filter(|_| withheld.iter().any(|it| Some(&it.name) == newest)) {
+        return Err(refusal);
     }
     due.retain(|it| all.copy_of(it).is_none() || has_its_hash(from, it));
     let staying = all

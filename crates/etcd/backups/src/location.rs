@@ -62,6 +62,11 @@ impl std::fmt::Display for Location {
 }
 
 impl Location {
+    /// Whether files leave this machine to get there.
+    pub fn is_remote(&self) -> bool {
+        !matches!(self.kind, Kind::Folder)
+    }
+
     /// Takes an absolute path, `HOST:FOLDER` or `s3://BUCKET/FOLDER`. `environment` is for rsync and rclone.
     pub fn new(text: &str, s3: &S3Settings, mut environment: Vec<(String, String)>) -> Self {
         let machine = "the controller";

@@ -1,6 +1,7 @@
 //! The way of a task that may concern a member: from its recognition to its permit.
 
 use crate::group::{self, GroupDecision};
+use crate::last_copy::deleted_directories;
 use crate::pods::{self, MemberPods};
 use crate::recognise::{self, DetectedEffect, Subject};
 use crate::shell::DetectedAction;
@@ -8,7 +9,7 @@ use crate::undeclared::FoundMember;
 use crate::waiting::Waiting;
 use crate::{Allowed, Guard, GuardRequest, Permit, host, start};
 use quorate_etcd::{ClusterChange, GrantedStep, Observation, TargetMember};
-use quorate_looking::context::cluster::{Cluster, EtcdContext};
+use quorate_looking::context::cluster::{Cluster, EtcdContext, data_directories};
 use quorate_looking::context::refusal::RefusedStep;
 use quorate_looking::reach::ClusterConnections;
 use quorate_looking::routes::{self, HelperRoute};
@@ -21,7 +22,10 @@ struct Concern {
     host: String,
     cluster: Cluster,
     action: DetectedAction,
+    /// It deletes the data, or moves it away.
     deletes_data: bool,
+    /// The data directories whose files it destroys.
+    deleted: Vec<String>,
     /// Set for a command about pods, which can run on any host.
     pods: Option<MemberPods>,
     /// What `etcd_guard` has allowed there.
@@ -37,7 +41,9 @@ impl Guard {
         call: &EtcdCall<'_>,
         detected: Vec<DetectedAction>,
     ) -> Result<Option<Permit>, RefusedStep> {
-        let Some(concern) = self.concern(call, detected).await else {
+        let Some(concern) = self.concern(call, detected.clone()).await else {
+            let deleted = deleted_directories(&detected, &data_directories(call.scope));
+            self.keep_last_copy(call, None, &deleted).await?;
             return self.spared.check(call).map(|()| None);
         };
         let decision = self.decide_about(call, &concern).await;
@@ -67,6 +73,10 @@ impl Guard {
         }
         if concern.allowed == Some(Allowed::Purge) {
             return Ok(None);
+        }
+
+        if concern.pods.is_none() && !concern.deleted.is_empty() {
+            self.keep_last_copy(call, Some(self.request(call, concern)), &concern.deleted).await?;
         }
 
         let mut request = self.request(call, concern);
@@ -125,8 +135,9 @@ impl Guard {
         }
 
         let deletes_data = recognise::deletes_data(&detected, &cluster.data);
+        let deleted = deleted_directories(&detected, &cluster.data);
         let allowed = self.allowed().get(&host).copied();
-        Some(Concern { host, cluster, action, deletes_data, pods, allowed, found })
+        Some(Concern { host, cluster, action, deletes_data, deleted, pods, allowed, found })
     }
 
     fn request<'a>(&self, call: &'a EtcdCall<'a>, concern: &Concern) -> GuardRequest<'a> {

@@ -41,8 +41,10 @@ pub(super) struct MemberFiles {
 
 /// What a task does to a path.
 enum Access {
-    /// It deletes or moves it, with everything below it.
+    /// It deletes it, with everything below it.
     Remove(Pattern),
+    /// It takes all that away, but its files still exist: it moves, unmounts or archives it.
+    Move(Pattern),
     /// It may write to it. For a directory: to the files in it.
     Write(Pattern),
     /// It may write to anything below it.
@@ -63,7 +65,11 @@ impl MemberFiles {
             let mut accesses = self.accesses(&state, program, words);
             accesses.extend(command.outputs.iter().flat_map(|word| state.paths(word)).map(Access::Write));
             if command.has_more_arguments && !is_reader(program, words) && program != "cp" {
-                let access = if matches!(program, "rm" | "mv") { Access::Remove } else { Access::Write };
+                let access = match program {
+                    "rm" => Access::Remove,
+                    "mv" => Access::Move,
+                    _ => Access::Write,
+                };
                 accesses.extend(piped.drain(..).filter(|path| self.is_own(path)).map(access));
             }
             piped.extend(self.printed(&state, program, words));
@@ -87,11 +93,12 @@ impl MemberFiles {
         let targets = || paths(&PATH_PARAMETERS).into_iter();
         let accesses: Vec<Access> = match (module, text("state").as_str()) {
             _ if reads => Vec::new(),
-            ("file", "absent") | ("mount", "absent" | "unmounted") => targets().map(Access::Remove).collect(),
+            ("file", "absent") => targets().map(Access::Remove).collect(),
+            ("mount", "absent" | "unmounted") => targets().map(Access::Move).collect(),
             // owner, mode and times are not part of a pod's definition
             ("file", "" | "file" | "directory" | "touch") | ("mount", _) => Vec::new(),
             ("archive", _) if args.get("remove").and_then(Value::to_bool_loose) == Some(true) => {
-                paths(&["path"]).into_iter().map(Access::Remove).collect()
+                paths(&["path"]).into_iter().map(Access::Move).collect()
             }
             ("archive", _) => Vec::new(),
             ("unarchive" | "git", _) => targets().map(Access::WriteBelow).collect(),
@@ -115,13 +122,16 @@ impl MemberFiles {
             "rm" | "unlink" | "shred" | "umount" => {
                 let is_deep = program == "umount" || has_option(words, &['r', 'R'], "recursive");
                 let is_file = |path: &Pattern| self.is_manifest(path) || self.is_in_data(path);
-                named().filter(|path| is_deep || is_file(path)).map(Access::Remove).collect()
+                named()
+                    .filter(|path| is_deep || is_file(path))
+                    .map(if program == "umount" { Access::Move } else { Access::Remove })
+                    .collect()
             }
             "mv" | "cp" | "install" | "ln" | "rsync" | "scp" => {
                 let (sources, target) = sources_and_target(program, words);
                 let mut accesses = Vec::new();
                 if program == "mv" || has_option(words, &[], "remove-source-files") {
-                    accesses.extend(sources.iter().flat_map(|word| paths(word)).map(Access::Remove));
+                    accesses.extend(sources.iter().flat_map(|word| paths(word)).map(Access::Move));
                 }
                 // `host:path` is on another host
                 for target in
@@ -204,12 +214,14 @@ impl MemberFiles {
                 && self.manifest.parts().len() - path.parts().len() <= levels
         };
         match access {
-            Access::Remove(path) => {
+            Access::Remove(path) | Access::Move(path) => {
                 let is_hit = |data: &&Pattern| path.contains(data) || self.is_in(path, data);
                 let data = self.data.iter().find(is_hit).map(ToString::to_string);
                 let has_manifest =
                     holds_manifest(path, usize::MAX) || self.is_manifest(path) && !is_copy(path);
-                data.or_else(|| has_manifest.then(manifest)).map(|path| DetectedAction::path(&path))
+                let keeps_files = matches!(access, Access::Move(_));
+                let path = data.or_else(|| has_manifest.then(manifest))?;
+                Some(DetectedAction { keeps_files, ..DetectedAction::path(&path) })
             }
             Access::Write(path) | Access::WriteBelow(path) => {
                 let levels = if matches!(access, Access::Write(_)) { 1 } else { 2 };

@@ -330,7 +330,7 @@ fn is_for_all(step: &Step) -> bool {
 }
 
 /// The hosts whose members this step stops, as far as conditions and arguments show.
-fn expected_hosts(call: &EtcdCall<'_>, cluster: &Cluster, own: &str) -> BTreeSet<String> {
+pub(super) fn expected_hosts(call: &EtcdCall<'_>, cluster: &Cluster, own: &str) -> BTreeSet<String> {
     let read = |list: &std::sync::RwLock<Arc<Vec<Arc<str>>>>| {
         list.read().unwrap_or_else(PoisonError::into_inner).clone()
     };

@@ -18,6 +18,7 @@ mod files;
 mod group;
 pub mod host;
 mod identity;
+mod last_copy;
 pub mod lease;
 mod paths;
 mod pods;
@@ -78,6 +79,7 @@ pub struct Guard {
     groups: group::HostGroups,
     undeclared: undeclared::Undeclared,
     spared: spared::Spared,
+    last_copies: last_copy::Answers,
     /// The PostgreSQL clusters that depend on the run.
     pub postgres: crate::watch::Watched,
 }

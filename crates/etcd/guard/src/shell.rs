@@ -103,6 +103,8 @@ pub(crate) struct DetectedAction {
     pub(crate) returns_early: bool,
     /// The command takes effect at a later time, for which no task waits.
     pub(crate) is_scheduled: bool,
+    /// The files of the path still exist afterwards, in another place.
+    pub(crate) keeps_files: bool,
 }
 
 impl DetectedAction {
@@ -112,11 +114,18 @@ impl DetectedAction {
             subject: Subject::Unit(unit.to_owned()),
             returns_early: false,
             is_scheduled: false,
+            keeps_files: false,
         }
     }
 
     pub(crate) fn host(kind: DetectedEffect) -> Self {
-        DetectedAction { kind, subject: Subject::Host, returns_early: true, is_scheduled: false }
+        DetectedAction {
+            kind,
+            subject: Subject::Host,
+            returns_early: true,
+            is_scheduled: false,
+            keeps_files: false,
+        }
     }
 }
 
@@ -124,7 +133,13 @@ impl DetectedAction {
     /// An upgrade of packages that run a member.
     pub(crate) fn upgrade(refreshed: bool, has_version: bool) -> Self {
         let subject = Subject::Packages(UpgradedPackages { refreshed, has_version });
-        DetectedAction { kind: DetectedEffect::Restart, subject, returns_early: false, is_scheduled: false }
+        DetectedAction {
+            kind: DetectedEffect::Restart,
+            subject,
+            returns_early: false,
+            is_scheduled: false,
+            keeps_files: false,
+        }
     }
 
     /// Deleting or moving a path, which stops a member whose data is there.
@@ -134,6 +149,7 @@ impl DetectedAction {
             subject: Subject::Path(path.to_owned()),
             returns_early: false,
             is_scheduled: false,
+            keeps_files: false,
         }
     }
 

@@ -9,6 +9,7 @@ mod arrival;
 pub mod hosts;
 pub mod identity;
 pub mod policy;
+pub mod stores;
 pub mod timer;
 mod vault;
 
@@ -168,6 +169,16 @@ impl Backups {
     /// How a new snapshot is written on the controller.
     pub fn format(&self, compress: bool, passphrase: Option<VaultPassword>) -> Result<Format, String> {
         Ok(Format { compress, passphrase, recipients: policy::recipients(&self.scope())? })
+    }
+
+    /// The format that the inventory asks for.
+    pub fn usual_format(&self) -> Result<Format, String> {
+        let scope = self.scope();
+        let passphrase = path(&scope, "etcd_backup_passphrase").map(|file| file::read_passphrase(&file));
+        self.format(
+            flag(&scope, "etcd_backup_compress"),
+            passphrase.transpose().map_err(|error| error.to_string())?,
+        )
     }
 
     /// All that may decrypt this snapshot or archive.

@@ -33,7 +33,7 @@ pub fn of(context: &EtcdContext, cluster: &Cluster) -> Inventory {
             learner: flag(&scope, "etcd_learner"),
             keeps_files,
             is_prepared_by_owner: super::pigsty::Checkout::of(&scope).is_some(),
-            may_purge: !is_fixed && !is_protected(&scope),
+            may_purge: !is_fixed && may_purge(&scope),
             takes_packages: runtime(&scope) == Runtime::Systemd
                 && text(&scope, "etcd_source").is_none_or(|source| source == "package"),
             image: text(&scope, "etcd_image").unwrap_or_default(),
@@ -68,18 +68,13 @@ pub fn of(context: &EtcdContext, cluster: &Cluster) -> Inventory {
     })
 }
 
-/// Whether a variable protects the host's data, or cannot be read.
-fn is_protected(scope: &TaskScope) -> bool {
-    if super::ownership::protection(scope).is_some() {
-        return true;
-    }
-
-    let protections = [("etcd_safeguard", true), ("etcd_keep", true), ("etcd_clean", false)];
-    protections.into_iter().any(|(name, protecting)| match specified::read(scope, name) {
-        Ok(Some(value)) => value.as_bool() == Some(protecting),
-        Ok(None) => false,
-        Err(_) => true,
-    })
+/// Whether the user has ordered that data on the host is purged, and no variable protects it. One that cannot be read does.
+fn may_purge(scope: &TaskScope) -> bool {
+    let is = |name: &str, wanted: bool| {
+        specified::read(scope, name)
+            .is_ok_and(|value| value.and_then(|it| it.as_bool()).unwrap_or(false) == wanted)
+    };
+    is("etcd_clean", true) && is("etcd_safeguard", false) && is("etcd_keep", false)
 }
 
 /// The first part of the inventory that was skipped or overridden, after its position.
@@ -162,16 +157,9 @@ mod tests {
         let text = include_str!("../../../../roles/etcd/defaults/main.yml").to_owned()
             + include_str!("../../../../roles/etcd_rm/defaults/main.yml");
         let defaults = quorate_yaml::parse(&text, quorate_value::FileId::default()).unwrap().root.to_value();
-        let names = [
-            "etcd_data",
-            "etcd_quota",
-            "etcd_manifest",
-            "etcd_clean",
-            "etcd_allow_shrink",
-            "etcd_unit",
-            "etcd_container",
-        ];
+        let names =
+            ["etcd_data", "etcd_quota", "etcd_manifest", "etcd_allow_shrink", "etcd_unit", "etcd_container"];
         let values = names.map(|name| quorate_value::str_of(defaults.get(name).unwrap()));
-        assert_eq!(values, [DATA, &DEFAULT_QUOTA.to_string(), MANIFEST, "True", "True", "etcd", "etcd"]);
+        assert_eq!(values, [DATA, &DEFAULT_QUOTA.to_string(), MANIFEST, "True", "etcd", "etcd"]);
     }
 }

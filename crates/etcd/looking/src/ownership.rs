@@ -31,18 +31,6 @@ pub fn refusal(scope: &TaskScope, author: &str) -> Option<String> {
     ))
 }
 
-/// What protects the clusters of an inventory that was written for another project. There, `etcd.yml` may never purge, so
-/// the lack of a safeguard is no decision. Only the command line turns this off.
-pub fn protection(scope: &TaskScope) -> Option<String> {
-    let name = scope.shared.variable_of_others.get()?;
-    if scope.shared.extra.contains_key("etcd_safeguard") {
-        return None;
-    }
-    Some(format!(
-        "the inventory is another project's (it has `{name}`) and counts as protected without -e etcd_safeguard=false"
-    ))
-}
-
 /// An imported inventory has the members' own settings, and up to 0.6.0, deleting its `etcd_keep` was the takeover.
 fn is_imported(scope: &TaskScope) -> bool {
     if scope.is_given(IMPORTED_FORMAT) {

@@ -67,7 +67,7 @@ pub struct WantedHost {
     /// The playbook of their owner writes them when the host is prepared for a member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_prepared_by_owner: bool,
-    /// No safeguard protects data of another cluster on this host.
+    /// `etcd_clean: true` orders that data of another cluster on this host is purged, and no safeguard protects it.
     pub may_purge: bool,
     /// A unit runs its member, with the programs of a package.
     pub takes_packages: bool,

@@ -11,7 +11,7 @@
 //! * A member that has voted never starts without its data under the same ID.
 //! * A cluster is created only if no host of the run has data of an existing cluster, and no other member of the
 //!   cluster is running.
-//! * Data is purged only if the run is allowed to do so, or if its member was removed from the cluster and can never
+//! * Data is purged only if the user has ordered that, or if its member was removed from the cluster and can never
 //!   start with the data again.
 //!
 //! Not here: whether the rest of a cluster keeps its quorum while a part is purged (the guard).
@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 
 use quorate_host::creation::Creation;
 use quorate_host::marks::{MARKS, Marks};
+use quorate_settings::token_base;
 use serde::Deserialize;
 
 use crate::Reason;
@@ -64,12 +65,16 @@ pub struct SetupInput {
     pub existing: bool,
     /// The purpose of the run.
     pub purpose: Purpose,
-    /// `etcd_clean` is on, and no safeguard protects the data.
+    /// The user has ordered a purge, with `etcd_clean: true` or with a tag.
+    pub is_ordered: bool,
+    /// A purge is ordered, and no safeguard protects the data.
     pub may_purge: bool,
     /// The safeguard that protects the data, as shown to the user.
     pub protection: String,
     /// `etcd_token`.
     pub token: String,
+    /// The token for a cluster that this run founds.
+    pub new_token: String,
     /// `etcd_data`.
     pub data: String,
     /// `etcd_quota` in bytes; 0 if it is not known.
@@ -94,6 +99,8 @@ pub struct SetupInput {
 /// What the run does with the host's member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setup {
+    /// The cluster runs, and no purge is ordered. The run has to decide again, with `existing`.
+    pub applies: bool,
     /// The member is stopped, and its data is moved aside.
     pub purge: bool,
     /// The member starts with its existing data.
@@ -105,6 +112,8 @@ pub struct Setup {
     /// The cluster is still being created: not all of its first members have been healthy yet. This includes a member
     /// that already has data.
     pub is_new_cluster: bool,
+    /// `initial-cluster-token` for the member's configuration.
+    pub token: String,
     /// The member has run in this cluster before, so the member list has its client URLs.
     pub has_served: bool,
     /// No snapshot and no other member has the data that is purged.
@@ -198,17 +207,70 @@ impl SetupInput {
         let (has_data, joins) = (self.has_data(), self.joins());
         let founds = !has_data && !joins && self.creates_cluster();
         Setup {
+            applies: self.meets_cluster() && self.other_cluster().is_none(),
             purge: self.purges(),
             has_data,
             joins,
             founds,
             is_new_cluster: founds || (has_data && self.is_being_created()),
+            token: if founds { self.founding_token() } else { self.kept_token() },
             has_served: self.has_served(),
             last_copies: self.hosts_outside_run() == 0 || !self.cluster.quorum,
             asks_neighbours: (self.seen.may_run() || self.seen.wal) && (self.purges() || !self.existing),
             refusal: self.first_refusal(),
             start_refusal: self.cannot_start(),
             configuration_refusal: self.quota_too_small(),
+        }
+    }
+
+    /// Whether a run that was neither told to purge nor to join finds a running cluster, whose creation is over.
+    fn meets_cluster(&self) -> bool {
+        // a learner answers, but does not return the member list
+        let answers = self.cluster.live && !self.cluster.members.is_empty();
+        !self.existing && !self.is_ordered && answers && !self.is_being_created()
+    }
+
+    /// Refuses a running cluster that may be that of another inventory: by this member's token, or by members that this one lacks.
+    fn other_cluster(&self) -> Option<SetupRefusal> {
+        let token = self.seen.configured_token();
+        // a member that was taken over has the token of another tool, and its name in the inventory
+        let has_our_name = self.entry().is_some_and(|entry| entry.name == self.member);
+        if self.seen.wal && !token.is_empty() && !self.has_our_token(&self.seen) && !has_our_name {
+            return Some(SetupRefusal::OtherToken(token));
+        }
+
+        let members: Vec<String> = self.cluster.members.iter().flat_map(|it| it.peer_urls.clone()).collect();
+        let is_stranger = |member: &&MemberView| !member.peer_urls.iter().any(|url| self.peers.contains(url));
+        let strangers: Vec<String> =
+            self.cluster.members.iter().filter(is_stranger).flat_map(|it| it.peer_urls.clone()).collect();
+        (!strangers.is_empty()).then_some(SetupRefusal::OtherCluster { members, strangers })
+    }
+
+    /// Whether the configuration on a host was written for a cluster of this inventory.
+    fn has_our_token(&self, seen: &LiveView) -> bool {
+        let token = seen.configured_token();
+        token == self.token || token_base(&token) == self.token
+    }
+
+    /// A member with data no longer reads its token, so its configuration need not change.
+    fn kept_token(&self) -> String {
+        if self.has_our_token(&self.seen) { self.seen.configured_token() } else { self.token.clone() }
+    }
+
+    /// The token that all founders need: that of an interrupted creation, or else a new one.
+    fn founding_token(&self) -> String {
+        let is_founder = |seen: &&LiveView| seen.configured_state() == "new" && self.has_our_token(seen);
+        let founders: Vec<&LiveView> = self.here.values().filter(is_founder).collect();
+        let started = founders.iter().find(|seen| seen.wal);
+
+        if self.hosts_outside_run() == 0 && self.purged && started.is_some() {
+            return self.new_token.clone();
+        }
+        match started.or(founders.first()) {
+            Some(seen) => seen.configured_token(),
+            None if self.hosts_outside_run() == 0 => self.new_token.clone(),
+            // the other hosts get their configuration in other runs
+            None => self.token.clone(),
         }
     }
 
@@ -280,7 +342,7 @@ impl SetupInput {
         let seen = &self.seen;
         let is_awaited = self.entry().is_some_and(|entry| entry.client_urls.is_empty());
         seen.configured_state() == "new"
-            && seen.configured_token() == self.token
+            && self.has_our_token(seen)
             && (is_awaited || self.hosts_with_data().is_empty())
     }
 
@@ -289,7 +351,7 @@ impl SetupInput {
         let keeps = self.existing && !self.has_old_data() && !self.only_purges();
         let purges = self.may_purge || self.purpose == Purpose::Purge;
         if self.seen.may_run() && !purges && !self.is_being_created() && !keeps {
-            return Some(SetupRefusal::Runs);
+            return Some(self.other_cluster().filter(|_| self.meets_cluster()).unwrap_or(SetupRefusal::Runs));
         }
         self.refuse_other_cluster().or_else(|| match (self.only_purges(), self.existing) {
             (true, _) => None,
@@ -348,6 +410,7 @@ impl SetupInput {
 
     fn cannot_create(&self) -> Option<SetupRefusal> {
         let token = self.seen.configured_token();
+        let is_other = !token.is_empty() && !self.has_our_token(&self.seen);
         let hosts_with_data = self.hosts_with_data();
         if self.hosts_outside_run() > 0 && self.cluster.live {
             let is_member = self.has_served() && self.has_data();
@@ -357,7 +420,7 @@ impl SetupInput {
         if self.hosts_outside_run() > 0 && had_data && self.purges() && !self.is_being_created() {
             return Some(SetupRefusal::RebuildsPart);
         }
-        if (self.seen.may_run() || self.seen.wal) && !token.is_empty() && token != self.token {
+        if (self.seen.may_run() || self.seen.wal) && is_other {
             return Some(SetupRefusal::OtherToken(token.clone()));
         }
         if !self.may_purge && !self.seen.remembers() && !self.is_being_created() {
@@ -367,7 +430,7 @@ impl SetupInput {
             if self.seen.configured_state() == "existing" {
                 return Some(SetupRefusal::AllGone);
             }
-            if !token.is_empty() && token != self.token {
+            if is_other {
                 return Some(SetupRefusal::HalfRestored(token.clone()));
             }
         }

@@ -178,8 +178,7 @@ pub(crate) fn trust_refusal(vars: &Vars<'_>) -> Result<String> {
     let has_member = vars.value("etcd_seen")?.get("wal").is_none_or(quorate_value::Value::is_truthy)
         || vars.seen()?.is_live();
     // the CA of a member that is purged does not matter
-    let is_purged =
-        vars.flag("etcd_is_purged")? || vars.text("etcd_init")? == "new" && vars.flag("etcd_may_clean")?;
+    let is_purged = vars.flag("etcd_is_purged")? || !vars.is_existing()? && vars.flag("etcd_may_clean")?;
     if !has_member || is_purged || vars.flag("etcd_ca_anew")? || !distrusts(vars)? {
         return Ok(String::new());
     }

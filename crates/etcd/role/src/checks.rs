@@ -202,7 +202,7 @@ pub(crate) fn owner_refusal(vars: &Vars<'_>) -> Result<String> {
     }
 
     // A join over the data of a removed member is checked before its purge.
-    let is_replaced = vars.text("etcd_init")? == "existing" && vars.flag("etcd_purges_host")?;
+    let is_replaced = vars.is_existing()? && vars.flag("etcd_purges_host")?;
     Ok(if is_replaced { String::new() } else { refusal })
 }
 

@@ -141,7 +141,7 @@ pub(crate) fn configuration_models(vars: &Vars<'_>) -> Result<Vec<String>> {
     if vars.seen()?.file("etcd.conf").is_some()
         || vars.flag("etcd_adopted")?
         || vars.is_process()?
-        || vars.text("etcd_init")? != "existing"
+        || !vars.is_existing()?
     {
         return Ok(Vec::new());
     }

@@ -54,9 +54,11 @@ const ALL: &[(&str, Fields)] = &[
 const OTHERS: &[(&str, Fields)] = &[
     ("etcd_runner", process::Traits::FIELDS),
     ("etcd_setup", &[
+        ("applies", "`etcd_cluster_seen` runs, and neither `etcd_clean` nor a tag orders a purge, so the run applies the inventory."),
         ("purge", "The member is stopped, and its data is moved aside. That needs `etcd_may_clean`."),
         ("joins", "The member starts without data, and `etcd_cluster_seen` has it in the member list."),
         ("founds", "The member starts without data, and creates a cluster together with others."),
+        ("token", "The inventory's token, with the time of the founding, so that each cluster has an ID of its own."),
         ("is_new_cluster", "Not all first members of the cluster have been healthy yet."),
         ("refusal", "Why the run must end before it changes anything, by `etcd_init`, `etcd_seen` and `etcd_cluster_seen`; empty if it may continue."),
         ("start_refusal", "Why the member must not start, as when it would found a second cluster; empty if it may."),

@@ -70,9 +70,8 @@ pub(crate) fn rpms(vars: &Vars<'_>) -> Result<Vec<String>> {
     Ok(vars.texts("etcd_packages")?.into_iter().map(|name| name + &suffix).collect())
 }
 
-/// The package is also used if the release cannot be downloaded (`tasks/fallback.yml`).
 fn is_from_package(vars: &Vars<'_>) -> Result<bool> {
-    Ok(vars.text("etcd_source")? == "package" || !vars.value("etcd_source_missed")?.is_null())
+    Ok(vars.text("etcd_source")? == "package")
 }
 
 /// Whether a member that has no programs of its own yet gets those of the host's repositories.
@@ -137,8 +136,6 @@ fn version_of(vars: &Vars<'_>) -> Result<Vec<String>> {
 decisions! {
     /// For `tasks/download.yml`.
     Download {
-        /// By `etcd_source_fallback`, the package is used if the release cannot be downloaded.
-        may_fall_back: bool,
         /// The host lacks the official release of `etcd_version`. A member that has data keeps its programs.
         is_due: bool,
         /// The tarballs of `etcd_files`, if `etcd_source` is file.
@@ -149,10 +146,6 @@ decisions! {
 pub(crate) fn download(vars: &Vars<'_>) -> Result<Download> {
     let is_due = vars.runtime()?.has_programs() && release_due(vars)?;
     Ok(Download {
-        may_fall_back: is_due
-            && vars.text("etcd_source_fallback")? == "package"
-            && vars.value("etcd_tried")?.is_null()
-            && old_package(&vars.read("etcd_host")?).is_none(),
         is_due,
         files: if vars.text("etcd_source")? == "file" { vars.texts("etcd_files")? } else { Vec::new() },
     })
@@ -256,8 +249,7 @@ pub(crate) fn given(vars: &Vars<'_>) -> Result<String> {
     if release.is_empty() || !vars.runtime()?.has_programs() || !vars.is_speaker()? {
         return Ok(String::new());
     }
-    let (is_packaged, missed) =
-        (vars.text("etcd_program")? == vars.path(PACKAGED_PROGRAM)?, vars.text("etcd_source_missed")?);
+    let is_packaged = vars.text("etcd_program")? == vars.path(PACKAGED_PROGRAM)?;
     let origin = match (is_packaged, vars.texts("etcd_debs")?.is_empty()) {
         (false, _) => "an official release",
         (true, _) if vars.is_process()? => "which the hosts have already",
@@ -267,11 +259,8 @@ pub(crate) fn given(vars: &Vars<'_>) -> Result<String> {
     let is_old = minor(&release).is_some_and(|minor| minor < 5);
     let sentences = [
         Some(format!("Cluster {} gets etcd {release}, {origin}.", vars.text("etcd_cluster")?)),
-        (!missed.is_empty()).then(|| {
-            format!("Set etcd_source: package in the inventory, or make its release available and run {UPGRADE}.")
-        }),
         is_old.then(|| "WARNING: this release gets no more fixes, not even for security.".to_owned()),
-        (is_old && is_packaged && missed.is_empty()).then(|| {
+        (is_old && is_packaged).then(|| {
             "For the newest release that Quorate supports, set etcd_source: release and etcd_version: \"3.7\"".to_owned()
         }),
     ];

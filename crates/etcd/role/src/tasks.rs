@@ -25,6 +25,7 @@ pub(crate) fn protection(vars: &Vars<'_>) -> Result<&'static str> {
     Ok(match (vars.flag("etcd_safeguard")?, vars.flag("etcd_keep")?) {
         (true, _) => "etcd_safeguard is on",
         (false, true) => "etcd_keep is on",
+        (false, false) if vars.value("etcd_clean")?.is_null() => "no purge is ordered",
         (false, false) => "etcd_clean is off",
     })
 }
@@ -45,9 +46,6 @@ decisions! {
         /// The run checks that the primaries of `etcd_postgres` outlast an election, since `etcd_election_timeout` is
         /// longer than in the configuration of a running member. The next boot would apply it without that check.
         slows_elections: bool,
-        /// This host reports that a new cluster with `etcd_auth` does not authenticate yet. In a step of the planner,
-        /// sync turns that on afterwards.
-        lacks_authentication: bool,
     }
 }
 
@@ -68,7 +66,7 @@ pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
             && !vars.flag("etcd_purges_host")?,
         checks_host: builds && !vars.flag("etcd_checked")?,
         tries_ports: builds
-            && vars.text("etcd_init")? == "new"
+            && !vars.is_existing()?
             && vars.value("etcd_next")?.is_null()
             && vars.is_speaker()?,
         wakes_by: if builds && vars.flag("etcd_keep")? { wakes_by(vars)? } else { None },
@@ -76,11 +74,6 @@ pub(crate) fn main(vars: &Vars<'_>) -> Result<Main> {
             && seen.is_live()
             && !vars.flag("etcd_purges_host")?
             && !vars.texts("etcd_postgres")?.is_empty(),
-        // in a step of the planner, `sync` turns it on afterwards
-        lacks_authentication: vars.flag("etcd_auth")?
-            && vars.value("etcd_next")?.is_null()
-            && vars.text("etcd_init")? == "new"
-            && vars.is_speaker()?,
     })
 }
 
@@ -113,7 +106,7 @@ pub(crate) fn check(vars: &Vars<'_>) -> Result<Check> {
     let (setup, removes) = (vars.setup()?, vars.flag("etcd_removing")?);
     Ok(Check {
         asks_neighbours: setup.asks_neighbours && setup.refusal.is_empty(),
-        keeps_urls: !removes && vars.text("etcd_init")? == "existing",
+        keeps_urls: !removes && vars.is_existing()?,
         builds: !removes && !vars.flag("etcd_keep")?,
         tests: vars.is_unit()? && vars.flag("etcd_purges_host")? && !crate::programs::release_due(vars)?,
     })
@@ -195,8 +188,7 @@ pub(crate) fn run(vars: &Vars<'_>) -> Result<Run> {
     Ok(Run {
         enabled: (setup.joins || !vars.flag("etcd_keep")?).then_some(true),
         peers: others.filter(|_| setup.joins).map(|it| it.host).collect(),
-        count: (vars.text("etcd_init")? == "new" && !setup.has_data)
-            .then_some(vars.texts("etcd_hosts")?.len()),
+        count: (!vars.is_existing()? && !setup.has_data).then_some(vars.texts("etcd_hosts")?.len()),
         restored_timeout: vars
             .number("etcd_launch_timeout")?
             .saturating_mul(if vars.runtime()? == Runtime::StaticPod { 3 } else { 1 }),
@@ -223,7 +215,7 @@ decisions! {
         /// The run waits until the member of `etcd_seen` no longer answers. Stopping a unit does not stop an etcd that
         /// was started by hand.
         waits: bool,
-        /// Another member or the snapshot in `etcd_saved` has the data, too, so a later purge may delete it.
+        /// Another member or the snapshot has all the data, by `etcd_completed`, so a later purge may delete it.
         is_saved: bool,
     }
 }
@@ -251,7 +243,7 @@ pub(crate) fn purge(vars: &Vars<'_>) -> Result<Purge> {
         },
         state: if vars.flag("etcd_foreign")? && !vars.flag("etcd_removing")? { "stopped" } else { "absent" },
         waits: seen.is_live(),
-        is_saved: !last_copies || !vars.of_speaker("etcd_saved.dest")?.is_null(),
+        is_saved: !last_copies || !vars.of_speaker("etcd_completed.revision")?.is_null(),
     })
 }
 

@@ -289,7 +289,6 @@ fn member_with_data_keeps_its_programs() {
     };
     assert_eq!(state(json!({"etcd_setup": {"has_data": true}})), (json!("/usr/bin/etcd"), json!(false)));
     assert_eq!(state(json!({"etcd_setup": {"has_data": true}, "etcd_purges_host": true})).1, true);
-    assert_eq!(state(json!({"etcd_source_missed": "no network"})), (json!("/usr/bin/etcd"), json!(false)));
     let installed = |release: &str| json!({"etcd_seen": {"programs": {"/opt/etcd/current/bin/etcd": format!("/opt/etcd/{release}/bin/etcd")}}});
     assert_eq!((state(installed("3.6.14")).1, state(installed("3.60.1")).1), (json!(false), json!(true)));
 }

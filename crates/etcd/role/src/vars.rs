@@ -105,6 +105,11 @@ impl Vars<'_> {
         Ok(self.host()? == self.text("etcd_speaker")?)
     }
 
+    /// Whether the run works on a cluster that exists: it was told so, or it has found one.
+    pub(crate) fn is_existing(&self) -> Result<bool> {
+        Ok(self.text("etcd_init")? == "existing" || self.flag("etcd_applies")?)
+    }
+
     pub(crate) fn is_check_mode(&self) -> Result<bool> {
         self.flag("ansible_check_mode")
     }

@@ -40,6 +40,18 @@ pub fn has_mark_of_role(text: &str) -> bool {
     text.to_lowercase().contains("written by etcd.yml")
 }
 
+/// The `initial-cluster-token` of a cluster that is founded at this time, given as `YYYYMMDDhhmmss`. The ID of a cluster comes from
+/// its token, and must differ from that of an earlier cluster on the same hosts: a member with old data would join it otherwise.
+pub fn founding_token(base: &str, time: &str) -> String {
+    format!("{base}-f{time}")
+}
+
+/// A token without what [`founding_token`] has added.
+pub fn token_base(token: &str) -> &str {
+    let is_time = |time: &str| time.len() == 14 && time.bytes().all(|byte| byte.is_ascii_digit());
+    token.rsplit_once("-f").filter(|(_, time)| is_time(time)).map_or(token, |(base, _)| base)
+}
+
 /// Whether a value is only text in a unit, a script and a file with variables, also without quotes.
 pub fn is_plain(value: &str) -> bool {
     value.chars().all(|c| c.is_alphanumeric() || "/:.,=_-+@[]".contains(c))

@@ -252,7 +252,7 @@ impl FoundCluster {
         let token = members
             .iter()
             .find_map(|it| it.seen.as_ref().ok()?.1.current("initial-cluster-token"))
-            .unwrap_or_default();
+            .map_or("", quorate_settings::token_base);
         let cluster = match (named, &numbered) {
             (Some(name), _) if is_name(name) => name.to_owned(),
             (Some(name), _) => {
@@ -317,6 +317,8 @@ impl FoundCluster {
                     let default = if variable == "etcd_token" { cluster.as_str() } else { default };
                     let value = if variable == "etcd_data" { data.as_deref() } else { setup.current(flag) };
                     let value = value.unwrap_or(otherwise);
+                    let value =
+                        if variable == "etcd_token" { quorate_settings::token_base(value) } else { value };
                     let value = if value == "0" && variable == "etcd_quota" { otherwise } else { value };
                     if !value.is_empty() && value != default {
                         vars.push((variable, settings::for_any_host(value, &member.address)));
@@ -540,7 +542,6 @@ impl FoundCluster {
             out.push_str(&format!("        {:<width$} {{ {vars} }}{note}\n", scalar(&row.host) + ":"));
         }
         out.push_str(&format!("      vars:\n        etcd_cluster: {}\n", scalar(&self.cluster)));
-        out.push_str("        etcd_backup_retention: { hourly: 24, daily: 14, weekly: 8 }\n");
         out.push_str("        etcd_safeguard: true       # etcd.yml must not destroy running members\n");
         if self.adopted {
             out.push_str("        quorate_imported: 1        # this file has the members' own settings\n");

@@ -97,7 +97,13 @@ impl<'a> Line<'a> {
 
     fn action(&self, kind: DetectedEffect, which: PodSelection) -> DetectedAction {
         let subject = Subject::Pods(Pods { which, namespace: self.namespace.map(str::to_owned) });
-        DetectedAction { kind, subject, returns_early: self.returns_early, is_scheduled: false }
+        DetectedAction {
+            kind,
+            subject,
+            returns_early: self.returns_early,
+            is_scheduled: false,
+            keeps_files: false,
+        }
     }
 
     fn deletion(&self, kind: &str, name: Option<&str>) -> Option<DetectedAction> {

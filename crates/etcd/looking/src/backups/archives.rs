@@ -121,7 +121,8 @@ impl Backups {
         archive::seals(&keys, host, tar).next()
     }
 
-    fn bare_source(&self) -> Source {
+    /// Where a snapshot comes from that is saved without the keys.
+    pub fn bare_source(&self) -> Source {
         let (peers, ca) = (self.owner.peers.clone(), self.owner.ca.clone());
         Source { peers, ca, container: self.container(), ..Source::default() }
     }

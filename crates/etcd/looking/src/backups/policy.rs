@@ -11,8 +11,8 @@ use quorate_store::timer::Policy;
 use quorate_value::{Value, str_of};
 use quorate_vars::{TaskScope, specified};
 
-/// The defaults of `etcd_backup_keep` and `etcd_backup_timeout`.
-pub const KEEP: usize = 14;
+/// The defaults of `etcd_backup_keep` with `etcd_backup_retention`, and of `etcd_backup_timeout`.
+const KEPT: Retention = Retention { newest: 14, hourly: 24, daily: 14, weekly: 8 };
 const TIMEOUT: usize = 7200;
 
 /// A variable, unless it is unset or empty.
@@ -89,7 +89,7 @@ fn of_member(scope: &TaskScope, cluster: &str, member: &SpecMember, period: &str
     let duration = period
         .parse::<jiff::Span>()
         .and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()));
-    let kept = retention(scope, "etcd_backup", Retention { newest: KEEP, ..Retention::default() })?;
+    let kept = retention(scope, "etcd_backup", KEPT)?;
     let timeout = setting(scope, "etcd_backup_timeout")?
         .map_or(Ok(TIMEOUT), |value| count(&value, "etcd_backup_timeout"))?;
     let policy = Policy {

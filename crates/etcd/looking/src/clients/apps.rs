@@ -224,13 +224,52 @@ fn endpoints(session: &EtcdSession<'_>, context: &EtcdContext, seen: Option<&Obs
     session.cluster.spec.members.iter().filter(serves).map(|member| member.client.to_string()).collect()
 }
 
+fn wants_auth(scope: &TaskScope) -> Option<bool> {
+    value(scope, "etcd_auth")?.to_bool_loose()
+}
+
+/// Fails if an application would have more rights than its entry names, unless `etcd_auth: false` accepts that.
+fn check_confinement(
+    scope: &TaskScope,
+    name: &str,
+    has_auth: bool,
+    seen: Option<&Observation>,
+) -> Result<(), TaskFailure> {
+    const ACCEPT: &str = "To accept that, add -e etcd_auth=false";
+    if wants_auth(scope) == Some(false) {
+        return Ok(());
+    }
+
+    if !has_auth {
+        return Err(refused(format!(
+            "authentication is off, so the files of {name} would read and write all keys, also after its removal. Nothing was \
+             changed. {ACCEPT}. To turn it on first, set `etcd_auth: true`, and run {}",
+            Command::fixed("auth")
+        )));
+    }
+    match seen.and_then(|seen| apps::Leaky::among(&releases(seen))) {
+        Some(leaky) => Err(refused(format!(
+            "{name} would get more rights than it asks for, since {leaky}. Nothing was changed. {ACCEPT}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Whether the inventory has an application that has to exist.
+pub(super) fn has_any(context: &EtcdContext, cluster: &Cluster) -> bool {
+    !present(context, cluster).is_empty()
+}
+
 /// `request: apps`. Unless `required`, users are not looked at, and the cluster need not answer.
 pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let (scope, context, required) =
         (session.call.scope, EtcdContext::of(session.call), session.args.bool("required"));
     let is_named = scope.lookup("etcd_app").is_some();
+    let mut is_changed = false;
     let apps: Vec<Application> = if is_named {
-        vec![named(session)?.0]
+        let (app, new_fields) = named(session)?;
+        is_changed = new_fields.is_some();
+        vec![app]
     } else {
         let read = |(name, fields): &(String, Dict)| Application::new(scope, &session.cluster, name, fields);
         recorded(scope)?.iter().map(read).collect::<Result<_, _>>()?
@@ -267,6 +306,16 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFail
             Some(client) => client.user(&app.name).await.map_err(refused)?,
             None => None,
         };
+        if client.is_some() && app.entry.state == State::Present && (is_changed || !app.folder.exists()) {
+            check_confinement(
+                scope,
+                &app.name,
+                has_auth || !is_named && wants_auth(scope) == Some(true),
+                seen.as_ref(),
+            )?;
+        } else if client.is_some() && app.entry.state == State::Absent && is_named {
+            check_confinement(scope, &app.name, has_auth, None)?;
+        }
         planned.push(app.planned(scope, roles.as_deref())?);
     }
     Ok(dict! {

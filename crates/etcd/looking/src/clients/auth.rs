@@ -103,6 +103,7 @@ fn wanted(session: &EtcdSession<'_>, context: &EtcdContext) -> Result<WantedAuth
         tls: switch("etcd_tls").unwrap_or(true),
         users: entries(scope, "etcd_users")?,
         roles: entries(scope, "etcd_roles")?,
+        has_applications: super::apps::has_any(context, &session.cluster),
         other_clients: other_hosts(context, cluster),
         other_operator: std::fs::read_to_string(&session.cluster.pki.cert)
             .is_ok_and(|pem| certificates::common_name(&pem).as_deref() != Some("root"))

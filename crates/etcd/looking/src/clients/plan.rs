@@ -43,6 +43,12 @@ async fn of_cluster(
     let report = match request {
         "auth" => return auth::prepare(session).await,
         "auth_switch" => return auth::switch(session).await,
+        "auth_state" => {
+            let (client, _) = session.any_voter().await?;
+            return Ok(
+                dict! {"enabled" => super::auth_state(&client, None).await.is_some_and(|auth| auth.enabled)},
+            );
+        }
         "apps" => return apps::plan(session).await,
         "app_record" => return apps::record(session),
         "app_login" => apps::login(session).await?,

@@ -36,7 +36,7 @@ static SPEC: Spec = Spec::new(
          replica that finds its own name there becomes a second primary. `emptied`: empties the keys with Patroni's settings and \
          system identifier, so that running Patronis keep theirs; `etcd_patroni` with `state: restored` fills them. `raised`: raises the data's revision to `revision`, and \
          marks all older ones as compacted, so that watchers read their keys again. All members need the same number. `read`: only \
-         returns `revision`, that of the data, or 0 if there is none; the member may be running. `joining`: if there is no data, writes an \
+         returns `revision`, that of the data, or 0 if there is none, and the IDs in `cluster` and `member`; the member may be running. `joining`: if there is no data, writes an \
          empty log for a member that was just added, so that it joins whatever its settings `initial-…` say.",
     ),
     Param::str("peer").doc("For `alone`: the member's peer URL from now on."),
@@ -69,7 +69,9 @@ impl Module for EtcdLog {
                 let found = revision::read(&database).map_err(|error| {
                     Failure::new(format!("cannot read the revision of {}: {error}", database.display()))
                 })?;
-                return Ok(Outcome::ok().with("revision", found));
+                let end = wal::end(&member.join("wal")).map(|end| log_end(&end));
+                let (cluster, id) = end.map(|end| (end.cluster.to_string(), end.member.to_string())).unzip();
+                return Ok(Outcome::ok().with("revision", found).with("cluster", cluster).with("member", id));
             }
             _ => {}
         }

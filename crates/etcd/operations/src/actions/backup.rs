@@ -6,12 +6,14 @@
 //! Not here: the files and their formats (`quorate_store`).
 
 use super::snapshot::passphrase;
+use futures::future::try_join_all;
 use quorate_etcd::{ClusterId, EtcdError, MemberCondition, Observation};
 use quorate_looking::EtcdCall;
-use quorate_looking::backups::policy::KEEP;
+use quorate_looking::backups::stores::Store;
 use quorate_looking::backups::{Backups, identity, s3_settings};
 use quorate_looking::clients::certificates::project;
 use quorate_looking::context::cluster::{Cluster, EtcdContext, flag, inventories};
+use quorate_looking::inventory;
 use quorate_looking::senders::Sender;
 use quorate_looking::session::{EtcdSession, to_failure};
 use quorate_looking::transfer::watched;
@@ -34,6 +36,10 @@ use std::time::Duration;
 
 pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
+    if session.args.has("stopped") {
+        return Box::pin(Backup::of(&session)?.complete(&session.args.strings("stopped"))).await;
+    }
+
     let seen = session.look().await;
     let mut backup = Backup::of(&session)?;
 
@@ -196,6 +202,34 @@ impl<'a> Backup<'a> {
         }
     }
 
+    /// Gives the snapshot the writes that these members have taken before they stopped.
+    async fn complete(&self, stopped: &[String]) -> Result<Dict, TaskFailure> {
+        let context = EtcdContext::of(self.session.call);
+        let missing = || TaskFailure::action(format!("{} is no snapshot of Quorate's", self.dest.display()));
+        let saved = file::facts(self.dest).ok_or_else(missing)?;
+
+        let find =
+            async |host: &String| Store::find(&context, host, &inventory::data(&context.scope(host))).await;
+        let stores = try_join_all(stopped.iter().map(find)).await.map_err(TaskFailure::action)?;
+        let is_later = |store: &Store| {
+            let is_of_other_cluster =
+                store.cluster != ClusterId::new(0) && store.cluster.to_string() != saved.cluster;
+            store.revision > saved.revision && !is_of_other_cluster
+        };
+        let Some(newest) = stores.into_iter().flatten().filter(is_later).max_by_key(|store| store.revision)
+        else {
+            return Ok(dict! {"changed" => false, "revision" => saved.revision});
+        };
+
+        let facts =
+            newest.save(&context, self.dest, &self.format, saved).await.map_err(TaskFailure::action)?;
+        if let Some(location) = self.all.lasting_location().map_err(refused)? {
+            self.rescue(self.dest, &location)?;
+        }
+        // The task that has saved the snapshot has reported the change.
+        Ok(dict! {"changed" => false, "revision" => facts.revision, "from" => newest.host})
+    }
+
     /// Copies a snapshot out of a folder that ends with the job.
     fn rescue(&self, path: &Path, location: &Location) -> Result<(), TaskFailure> {
         let allows_plain = flag(self.session.call.scope, "etcd_backup_copy_plain");
@@ -211,7 +245,9 @@ impl<'a> Backup<'a> {
     /// Deletes the snapshots that are due, and returns their paths.
     fn expire(&self, seen: &Observation, new: &Path) -> Result<Vec<PathBuf>, TaskFailure> {
         let Some(retention) = self.retention else { return Ok(Vec::new()) };
-        let mut due = expired(self.session.call, &self.all.catalogue(Some(seen)), retention);
+        let all = self.all.catalogue(Some(seen));
+        let expired = catalogue::expired(all.originals(), &retention);
+        let mut due: Vec<PathBuf> = expired.iter().map(|it| all.folder.join(&it.name)).collect();
 
         // The new one is not the newest if the clock was set back a little.
         due.retain(|old| old != new);
@@ -252,19 +288,6 @@ fn check_one_cluster(seen: &Observation) -> Result<(), String> {
         clusters.len(),
         each.collect::<Vec<_>>().join("; ")
     ))
-}
-
-/// The snapshots to delete. Warns if the default retention does not suit frequent backups.
-fn expired(call: &EtcdCall<'_>, all: &Catalogue, retention: Retention) -> Vec<PathBuf> {
-    let expired = catalogue::expired(all.originals(), &retention);
-    if retention == (Retention { newest: KEEP, ..Retention::default() })
-        && expired.first().is_some_and(|it| it.age() < Duration::from_hours(24))
-    {
-        let text = "no snapshot is kept for as long as a day. To keep older ones, set in the inventory: \
-                    etcd_backup_retention: { hourly: 24, daily: 14, weekly: 8 }";
-        call.run.emit(Event::Warning(text.into()));
-    }
-    expired.iter().map(|it| all.folder.join(&it.name)).collect()
 }
 
 /// What the user has to know about a new snapshot, and about those `before` it.

@@ -13,11 +13,10 @@ use std::path::Path;
 pub(super) fn setup(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> {
     let given = call.terms.first().map(to_json).unwrap_or_default();
     let mut input: SetupInput = serde_json::from_str(&given).map_err(|e| failed(call, e.to_string()))?;
-    if input.may_purge
-        && let Some(protection) = quorate_looking::ownership::protection(scope)
-    {
-        (input.may_purge, input.protection) = (false, protection);
-    }
+    let began =
+        jiff::Timestamp::from_second(quorate_journal::forecast::planned_at() as i64).unwrap_or_default();
+    input.new_token =
+        quorate_settings::founding_token(&input.token, &began.strftime("%Y%m%d%H%M%S").to_string());
 
     let setup = input.decide();
     let text = |refusal: &SetupRefusal| {
@@ -34,8 +33,8 @@ pub(super) fn setup(scope: &TaskScope, call: &LookupCall) -> Result<Vec<Value>> 
     let start_refusal = setup.start_refusal.as_ref().map(text).or(of_job);
 
     Ok(vec![Value::from(dict! {
-        "purge" => setup.purge, "has_data" => setup.has_data, "joins" => setup.joins, "founds" => setup.founds,
-        "is_new_cluster" => setup.is_new_cluster,
+        "applies" => setup.applies, "purge" => setup.purge, "has_data" => setup.has_data, "joins" => setup.joins, "founds" => setup.founds,
+        "is_new_cluster" => setup.is_new_cluster, "token" => setup.token,
         "has_served" => setup.has_served, "last_copies" => setup.last_copies,
         "asks_neighbours" => setup.asks_neighbours, "refusal" => refusal.unwrap_or_default(),
         "start_refusal" => start_refusal.unwrap_or_default(),

@@ -140,6 +140,8 @@ pub struct WantedAuth {
     pub users: Vec<Entry>,
     /// `etcd_roles`.
     pub roles: Vec<Entry>,
+    /// `etcd_apps` has an application, which has a user of its own.
+    pub has_applications: bool,
     /// Hosts of the group `etcd_clients` that use the cluster.
     pub other_clients: Vec<String>,
     /// The path of the operator's certificate, if its common name is not `root`.
@@ -180,7 +182,7 @@ pub enum Refusal {
     #[error(
         "etcd_users is empty, but clients on {} (group etcd_clients) use this cluster: they would lose access. Add a \
          user for each client, with the common name of its certificate as `name`. A client with a copy of a member's \
-         certificate first needs its own: quorate client NAME", .0.join(", ")
+         certificate first needs its own: quorate client NAME -e etcd_auth=false", .0.join(", ")
     )]
     OtherClients(Vec<String>),
     #[error(
@@ -300,7 +302,7 @@ fn check_switch(facts: &AuthFacts, wanted: &WantedAuth) -> Result<(), Refusal> {
     if let Some(path) = wanted.other_operator.clone().filter(|_| !facts.enabled) {
         return Err(Refusal::Operator(path));
     }
-    if wanted.users.is_empty() && !wanted.other_clients.is_empty() {
+    if wanted.users.is_empty() && !wanted.has_applications && !wanted.other_clients.is_empty() {
         return Err(Refusal::OtherClients(wanted.other_clients.clone()));
     }
     if facts.enabled {

@@ -10,7 +10,7 @@ use crate::{Advice, Cure, Request};
 /// Why the run is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SetupRefusal {
-    /// A member runs on the host, and a safeguard protects it.
+    /// A member runs on the host. A safeguard protects it, or no purge is ordered and its cluster does not answer.
     Runs,
     /// The host's member belongs to a cluster with other members.
     OtherCluster {
@@ -125,8 +125,8 @@ impl SetupRefusal {
                  place. Nothing was changed. To update this member, add -e etcd_init=existing"
             ),
             Self::RebuildsPart => format!(
-                "this run would create cluster {name} on only some of its hosts. The new cluster would have the same \
-                 ID as the old one, so members with old data on the other hosts could join it. Nothing was changed. \
+                "this run would create cluster {name} on only some of its hosts. The other hosts may have the only \
+                 data of an existing one. Nothing was changed. \
                  Run the playbook without -l, or remove hosts that no longer exist from the inventory"
             ),
             Self::OtherToken(token) => format!(
@@ -178,8 +178,8 @@ impl SetupRefusal {
                 if *quorum { "" } else { ". Without this member, the cluster has no quorum" }
             ),
             Self::OldData => format!(
-                "{host} cannot join with the data in {data}: it belongs to another member, and {protection}, which \
-                 protects it. Nothing was changed. Make sure that no etcd uses this directory, move it aside, and \
+                "{host} cannot join with the data in {data}: it belongs to another member, and {protection}. \
+                 Nothing was changed. Make sure that no etcd uses this directory, move it aside, and \
                  run the same command again"
             ),
             Self::OtherData { own, id } => format!(
@@ -207,6 +207,15 @@ fn why_protected(input: &SetupInput) -> String {
             "it is not known whether a member runs on {host} ({found}), and {protection}, so its data was left \
              alone. Check that the host has the address of {peer} (etcd_address), and that no firewall drops \
              packets to etcd's ports"
+        );
+    }
+
+    if !input.is_ordered {
+        return format!(
+            "a member runs on {host} ({found}), but cluster {} does not answer ({}). Nothing was changed. To purge the \
+             member and create an empty cluster, add -e etcd_clean=true",
+            input.cluster_name,
+            input.cluster.why.join("; ")
         );
     }
 

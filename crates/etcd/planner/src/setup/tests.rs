@@ -18,6 +18,7 @@ fn decide(change: Change) -> Setup {
         peer: "a".into(),
         peers: hosts.to_vec(),
         token: "ours".into(),
+        new_token: "ours-f20270102030405".into(),
         configures: true,
         seen: empty.clone(),
         here: hosts.map(|host| (host, empty.clone())).into(),
@@ -71,12 +72,68 @@ fn join(it: &mut SetupInput, hosts: &[&str]) {
 #[test]
 fn silent_address_gets_no_advice_to_purge() {
     for (verdict, advice) in [(Liveness::Live, "etcd_purge"), (Liveness::Unknown, "etcd_address")] {
-        let input = SetupInput { seen: with_data(verdict, 1), ..SetupInput::default() };
+        let input = SetupInput { seen: with_data(verdict, 1), is_ordered: true, ..SetupInput::default() };
         let cause = input.decide().refusal.unwrap().cause(&input);
 
         let named: Vec<&str> =
             ["etcd_purge", "etcd_address"].into_iter().filter(|it| cause.contains(it)).collect();
         assert_eq!(named, [advice]);
+    }
+}
+
+#[test]
+fn running_cluster_gets_the_inventory_unless_a_purge_is_ordered() {
+    fn runs(it: &mut SetupInput) {
+        it.seen = with_data(Liveness::Live, 1);
+        answer(it, &["a", "b", "c"]);
+    }
+    let outcome = |change: Change| {
+        let setup = decide(change);
+        (setup.applies, setup.purge)
+    };
+
+    assert_eq!(outcome(runs), (true, false));
+    assert_eq!(outcome(|_| {}), (false, false));
+    #[rustfmt::skip]
+    assert_eq!(outcome(|it| { runs(it); (it.is_ordered, it.may_purge) = (true, true); }), (false, true));
+
+    #[rustfmt::skip]
+    let protected = decide(|it| { runs(it); it.is_ordered = true; });
+    assert_eq!((protected.applies, protected.refusal), (false, Some(SetupRefusal::Runs)));
+
+    #[rustfmt::skip]
+    let namesake = decide(|it| { runs(it); answer(it, &["a", "x"]); });
+    assert!(!namesake.applies && matches!(namesake.refusal, Some(SetupRefusal::OtherCluster { .. })));
+}
+
+#[test]
+fn each_founding_has_a_token_of_its_own_until_it_is_finished() {
+    const EARLIER: &str = "ours-f20260101000000";
+    fn began(it: &mut SetupInput, state: &str, has_started: bool) {
+        if has_started {
+            it.seen = with_data(Liveness::Dormant, 1);
+            it.seen.log = it.seen.log.map(|log| LogEnd { index: 3, commit: 3, term: 1, ..log });
+        }
+        configure(it, &format!("initial-cluster-token: {EARLIER}\ninitial-cluster-state: {state}"));
+    }
+    fn on_another_host(it: &mut SetupInput) {
+        let empty = it.here["b"].clone();
+        it.here.insert("b".into(), std::mem::replace(&mut it.seen, empty));
+    }
+
+    #[rustfmt::skip] // read in columns
+    let cases: &[(&str, Change)] = &[
+        ("ours-f20270102030405", |_| {}),
+        ("ours-f20270102030405", |it| { began(it, "existing", true); it.purged = true; }),
+        ("ours-f20270102030405", |it| { began(it, "new", true); it.purged = true; }),
+        (EARLIER, |it| { began(it, "new", false); it.purged = true; }),
+        (EARLIER, |it| began(it, "new", false)),
+        (EARLIER, |it| { began(it, "new", true); on_another_host(it); }),
+        (EARLIER, |it| began(it, "existing", true)),
+        ("ours", |it| { it.here.remove("c"); }),
+    ];
+    for (number, (token, change)) in cases.iter().enumerate() {
+        assert_eq!(decide(*change).token, *token, "case {number}");
     }
 }
 

@@ -21,6 +21,8 @@ struct Run {
     hosts: Vec<usize>,
     existing: bool,
     purpose: Purpose,
+    /// `etcd_clean: true`.
+    cleans: bool,
     safeguard: bool,
 }
 
@@ -38,6 +40,8 @@ struct Runs {
     world: World,
     /// The value of `initial-cluster-state` in each host's etcd.conf; empty if the file does not exist.
     configured_state: Vec<&'static str>,
+    /// The hosts on which the present run applies the inventory to a running cluster.
+    applying: Vec<usize>,
     log: Vec<String>,
 }
 
@@ -50,7 +54,12 @@ fn is_killed(steps_left: &mut Option<usize>) -> bool {
 
 impl Runs {
     fn new(count: usize, dice: Option<SeededRandom>) -> Self {
-        Runs { world: World::new(count, count, dice), configured_state: vec![""; count], log: Vec::new() }
+        Runs {
+            world: World::new(count, count, dice),
+            configured_state: vec![""; count],
+            applying: Vec::new(),
+            log: Vec::new(),
+        }
     }
 
     /// The result of the module `etcd_live`.
@@ -110,13 +119,15 @@ impl Runs {
     fn input(&self, run: &Run, cluster: &ClusterView, host: usize, purged: bool) -> SetupInput {
         let world = &self.world;
         let peer = |host: usize| url(host, 0, 2380).to_string();
+        let is_ordered = run.cleans || run.purpose != Purpose::Build;
         SetupInput {
             host: name(host),
             peer: peer(host),
             peers: (0..self.configured_state.len()).map(peer).collect(),
-            existing: run.existing,
+            existing: run.existing || self.applying.contains(&host),
             purpose: run.purpose,
-            may_purge: !run.safeguard,
+            is_ordered,
+            may_purge: is_ordered && !run.safeguard,
             token: "etcd".into(),
             configures: true,
             purged,
@@ -140,6 +151,10 @@ impl Runs {
             return End::Failed;
         }
         let cluster = self.cluster(run);
+        self.applying.clear();
+        let applies = |host: &usize| self.input(run, &cluster, *host, false).decide().applies;
+        self.applying = run.hosts.iter().copied().filter(applies).collect();
+
         let setups: Vec<(usize, Setup)> =
             run.hosts.iter().map(|host| (*host, self.input(run, &cluster, *host, false).decide())).collect();
         // `-t etcd_purge` alone does not check for refusals
@@ -252,7 +267,7 @@ fn random_run(count: usize, dice: &mut SeededRandom) -> Run {
         _ => (0..count).collect(),
     };
     let purpose = [Purpose::Clean, Purpose::Purge].get(dice.below(20)).copied().unwrap_or(Purpose::Build);
-    Run { hosts, existing: dice.chance(50), purpose, safeguard: dice.chance(80) }
+    Run { hosts, existing: dice.chance(50), purpose, cleans: dice.chance(40), safeguard: dice.chance(50) }
 }
 
 /// Runs one history. Returns whether the cluster has a leader at its end.
@@ -260,8 +275,13 @@ fn run_history(seed: u64) -> bool {
     let mut dice = SeededRandom(seed);
     let count = [3, 3, 5, 1, 2][dice.below(5)];
     let mut runs = Runs::new(count, Some(SeededRandom(!seed)));
-    let create =
-        Run { hosts: (0..count).collect(), existing: false, purpose: Purpose::Build, safeguard: true };
+    let create = Run {
+        hosts: (0..count).collect(),
+        existing: false,
+        purpose: Purpose::Build,
+        cleans: false,
+        safeguard: true,
+    };
     let mut end = runs.play(&create, Some(dice.below(2 * count)));
     if end == End::Interrupted {
         end = runs.play(&create, None);
@@ -309,7 +329,7 @@ fn cluster_of_three() -> Runs {
 
 /// A run of `etcd.yml` on all three hosts.
 fn full_run(existing: bool) -> Run {
-    Run { hosts: vec![0, 1, 2], existing, purpose: Purpose::Build, safeguard: true }
+    Run { hosts: vec![0, 1, 2], existing, purpose: Purpose::Build, cleans: false, safeguard: true }
 }
 
 #[test]
@@ -359,7 +379,7 @@ fn members_with_data_of_another_cluster_do_not_start() {
 fn a_part_is_not_rebuilt_while_the_rest_has_the_old_data() {
     let mut runs = cluster_of_three();
     runs.world.fault("off h2");
-    let part = Run { hosts: vec![0, 1], safeguard: false, ..full_run(false) };
+    let part = Run { hosts: vec![0, 1], cleans: true, safeguard: false, ..full_run(false) };
     assert_eq!(runs.play(&part, None), End::Refused(SetupRefusal::RebuildsPart));
 }
 

@@ -80,7 +80,7 @@ fn code_reads_exactly_the_declared_inputs() {
         );
     }
     read.extend(quorate_planner::naming::Naming::VARIABLES.map(str::to_owned));
-    read.extend(["etcd_saved".to_owned()]);
+    read.insert("etcd_completed".to_owned());
     for group_or_tag in ["etcd_clients", "etcd_sync_gone", "etcd_purge"] {
         read.remove(group_or_tag);
     }

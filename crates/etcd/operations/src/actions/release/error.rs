@@ -18,7 +18,9 @@ pub(super) enum ReleaseError {
         .there.join(", ")
     })]
     NotInFolder { folder: String, version: String, there: Vec<String> },
-    #[error("cannot get etcd {version}: {page}/{SUMS}: {why}. Check etcd_version and etcd_release_url")]
+    #[error(
+        "cannot get etcd {version}: {page}/{SUMS}: {why}. Check etcd_version and etcd_release_url. Without internet access, set etcd_release_url to a mirror or a folder, or etcd_source to package"
+    )]
     NoChecksums {
         version: String,
         page: String,
