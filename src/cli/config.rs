@@ -201,7 +201,7 @@ fn read(config: Option<&Path>) -> Result<Settings, CommandError> {
 }
 
 fn read_text(path: &Path) -> Result<String, CommandError> {
-    std::fs::read_to_string(path).map_err(|e| {
+    quorate_value::read_text(path).map_err(|e| {
         CommandError::start(format!("cannot read {}: {}", path.display(), super::errno(&e, None)))
     })
 }

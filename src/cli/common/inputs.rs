@@ -159,8 +159,9 @@ pub(super) fn extra_vars(
                 } else {
                     bytes
                 };
-                let text = String::from_utf8(bytes)
-                    .map_err(|_| CommandError::start(format!("{path} is not UTF-8 text")))?;
+                let text = quorate_value::encoding::Codec::UTF_8
+                    .decode(&bytes)
+                    .map_err(|error| CommandError::start(error.in_file(path)))?;
                 (text, path.to_owned())
             }
             None if text.starts_with(['{', '[']) => (text.to_owned(), "<command line>".into()),

@@ -31,8 +31,8 @@ fn own_folder(inventory: &Path) -> PathBuf {
 }
 
 fn owner(inventory: &Path) -> Option<PathBuf> {
-    let name = std::fs::read_to_string(inventory.with_file_name(OWNER)).ok()?;
-    Some(inventory.with_file_name(Path::new(name.trim_start_matches('\u{feff}').trim()).file_name()?))
+    let name = quorate_value::read_text(&inventory.with_file_name(OWNER)).ok()?;
+    Some(inventory.with_file_name(Path::new(name.trim()).file_name()?))
 }
 
 /// Whether this inventory file may become the owner of `files`: nothing is there yet, or the owner was renamed.

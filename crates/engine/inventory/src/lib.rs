@@ -10,7 +10,6 @@
 //! [`SourcePlugins`]), the levels of precedence above the inventory (play, facts, `-e`), terminals.
 
 mod build;
-mod encoding;
 mod environment;
 mod error;
 mod merge;

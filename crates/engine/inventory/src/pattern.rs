@@ -90,7 +90,7 @@ impl Limit {
             if path.is_dir() {
                 return Err(LimitError::NotAFile { path });
             }
-            match std::fs::read_to_string(&path) {
+            match quorate_value::read_text(&path) {
                 Ok(text) => {
                     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
                     patterns.extend(lines.map(str::to_owned));

@@ -310,10 +310,9 @@ impl VarFiles {
             // The plain text is not registered, since registered text can be shown to the user.
             (Arc::from(text), FileId::register(path, Arc::from("")))
         } else {
-            let shown = String::from_utf8_lossy(bytes);
-            let text: Arc<str> = Arc::from(shown.strip_prefix('\u{feff}').unwrap_or(&shown));
+            let text: Arc<str> = Arc::from(String::from_utf8_lossy(bytes));
             let file = FileId::register(path, text.clone());
-            crate::encoding::decode(bytes, file)?;
+            quorate_yaml::decode(bytes, file)?;
             (text, file)
         };
         let Document { root, warnings } = quorate_yaml::parse(&text, file)?;

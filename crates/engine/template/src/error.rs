@@ -342,6 +342,12 @@ impl std::fmt::Debug for Error {
 
 impl std::error::Error for Error {}
 
+impl From<quorate_value::encoding::CodecError> for Error {
+    fn from(error: quorate_value::encoding::CodecError) -> Self {
+        Error::runtime(error.to_string())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -30,7 +30,6 @@ mod ast;
 mod crypt;
 mod dates;
 mod dialect;
-pub mod encoding;
 mod engine;
 mod error;
 mod eval;

@@ -1,47 +1,50 @@
-//! Encodings of text files: finds UTF-16 and UTF-32, converts them to UTF-8, and splits lines.
+//! Text in files: decodes a file as an editor has saved it, finds an encoding by its name, and splits lines.
+//!
+//! Nothing is guessed: a file is UTF-8 unless a byte-order mark or the user names another encoding.
+
+mod codec;
+
+pub use codec::{Codec, CodecError};
 
 use std::borrow::Cow;
 
-/// The encoding's name if the bytes are UTF-16 or UTF-32, recognised by the byte-order mark or by the zero bytes of
-/// ASCII characters.
-pub fn wide_encoding(bytes: &[u8]) -> Option<&'static str> {
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some("UTF-32"),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some("UTF-16"),
-        [0, 0, 0, (1..), ..] | [(1..), 0, 0, 0, ..] => Some("UTF-32"),
-        [0, (1..), ..] | [(1..), 0, ..] => Some("UTF-16"),
-        _ => None,
-    }
-}
-
-/// Converts the content of a UTF-16 or UTF-32 file to UTF-8. All other content is returned unchanged.
+/// The content of a user's file in UTF-8, without a byte-order mark. Bytes that are not UTF-8 stay in it: the reader
+/// keeps them ([`crate::raw`]), or reports their position.
 ///
 /// # Errors
-/// The file begins like UTF-16 or UTF-32, but the rest is invalid in that encoding or has NUL characters.
-pub fn to_utf8(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotUtf8> {
-    let Some(name) = wide_encoding(bytes) else { return Ok(Cow::Borrowed(bytes)) };
-    let size = if name == "UTF-32" { 4 } else { 2 };
-    // the first character is a byte-order mark or ASCII, so a leading zero byte means big-endian
-    let big = matches!(bytes, [0xfe | 0, ..]);
-    let unit = |unit: &[u8]| {
-        let bytes = unit.iter().copied();
-        let join = |all: u32, byte: u8| all << 8 | u32::from(byte);
-        if big { bytes.fold(0, join) } else { bytes.rev().fold(0, join) }
-    };
-    let units = bytes.chunks_exact(size).map(unit);
-    let text: Option<String> = if size == 4 {
-        units.map(char::from_u32).collect()
-    } else {
-        char::decode_utf16(units.map(|unit| unit as u16)).collect::<Result<_, _>>().ok()
-    };
-    match text {
-        // a NUL character means that the file is a binary
-        Some(text) if bytes.len().is_multiple_of(size) && !text.contains('\0') => {
-            let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
-            Ok(Cow::Owned(text.as_bytes().to_vec()))
-        }
-        _ => Err(NotUtf8(name)),
+/// The file has a zero byte, or is not the UTF-16 that its mark names.
+pub fn to_utf8(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotText> {
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let line_of = |at: usize| text[..at].matches('\n').count() + 1;
+    if let Some(at) = text.find('\0') {
+        return Err(NotText::ZeroByte { line: line_of(at) });
     }
+    if is_malformed && encoding != encoding_rs::UTF_8 {
+        let line = line_of(text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default());
+        return Err(NotText::InvalidUtf16 { line });
+    }
+    Ok(match text {
+        _ if is_malformed => Cow::Borrowed(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)),
+        Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
+        Cow::Owned(text) => Cow::Owned(text.into_bytes()),
+    })
+}
+
+/// Why a file cannot be read as text. Lines are counted from 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum NotText {
+    /// The file is a binary, UTF-32, or UTF-16 without a byte-order mark.
+    #[error("line {line} has a zero byte, so the file is not UTF-8 text: save it as UTF-8")]
+    ZeroByte {
+        /// The line of the first one.
+        line: usize,
+    },
+    /// The file has the byte-order mark of UTF-16, but is damaged.
+    #[error("the file begins as UTF-16, but line {line} is not: save it as UTF-8")]
+    InvalidUtf16 {
+        /// The first line with an invalid character.
+        line: usize,
+    },
 }
 
 /// The lines of a text, without their ends: LF, CR LF or CR.
@@ -82,58 +85,38 @@ pub fn split_lines(text: &str, keep: bool) -> Vec<&str> {
     out
 }
 
-/// A file begins in this encoding, UTF-16 or UTF-32, but cannot be converted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the file is {0}, not UTF-8: save it as UTF-8")]
-pub struct NotUtf8(&'static str);
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn utf16(text: &str, order: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(order).collect()
+    }
+
     #[test]
-    fn utf16_and_utf32_are_recognised() {
-        let units = |text: &str| text.encode_utf16().collect::<Vec<u16>>();
-        let little: Vec<u8> = units("\u{feff}a: 1").into_iter().flat_map(u16::to_le_bytes).collect();
-        let big: Vec<u8> = units("\u{feff}a: 1").into_iter().flat_map(u16::to_be_bytes).collect();
-        for (bytes, name) in [
-            (&little[..], Some("UTF-16")),
-            (&big[..], Some("UTF-16")),
-            (&little[2..], Some("UTF-16")),
-            (&big[2..], Some("UTF-16")),
-            (b"\xff\xfe\0\0a\0\0\0", Some("UTF-32")),
-            (b"a\0\0\0b\0\0\0", Some("UTF-32")),
-            (b"\0\0\0a", Some("UTF-32")),
-            (b"a: 1", None),
-            (b"", None),
-            (b"a", None),
-            ("\u{feff}a".as_bytes(), None),
-        ] {
-            assert_eq!(wide_encoding(bytes), name, "{bytes:?}");
+    fn a_file_with_a_mark_has_the_text_of_one_without() {
+        let text = "a: Köln 👍\n";
+        let marked = format!("\u{feff}{text}");
+        for file in
+            [utf16(&marked, u16::to_le_bytes), utf16(&marked, u16::to_be_bytes), marked.into(), text.into()]
+        {
+            assert_eq!(to_utf8(&file).unwrap(), text.as_bytes(), "{file:?}");
+        }
+        for file in [&b"K\xf6ln"[..], b"\xef\xbb\xbfK\xf6ln"] {
+            assert_eq!(to_utf8(file).unwrap(), &b"K\xf6ln"[..]);
         }
     }
 
     #[test]
-    fn utf16_and_utf32_text_is_converted_but_binaries_are_not() {
-        let text = "a: Köln 👍\n";
-        let marked = format!("\u{feff}{text}");
-        let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
-        let utf32 =
-            |text: &str, bytes: fn(u32) -> [u8; 4]| text.chars().flat_map(|c| bytes(c as u32)).collect();
-        let files: [Vec<u8>; 7] = [
-            utf16(&marked, u16::to_le_bytes),
-            utf16(&marked, u16::to_be_bytes),
-            utf16(text, u16::to_le_bytes),
-            utf16(text, u16::to_be_bytes),
-            utf32(&marked, u32::to_le_bytes),
-            utf32(&marked, u32::to_be_bytes),
-            text.as_bytes().to_vec(),
-        ];
-        for file in files {
-            assert_eq!(to_utf8(&file).unwrap(), text.as_bytes(), "{file:?}");
-        }
-        for file in [&b"\x7f\0E\0\0\0"[..], b"\xff\xfea\0b", b"\xff\xfe\0\xd8a\0"] {
-            assert_eq!(to_utf8(file), Err(NotUtf8("UTF-16")), "{file:?}");
+    fn what_is_not_text_is_refused_with_its_line() {
+        for (file, expected) in [
+            (utf16("a: 1", u16::to_le_bytes), NotText::ZeroByte { line: 1 }),
+            (b"\xff\xfe\0\0a\0\0\0".to_vec(), NotText::ZeroByte { line: 1 }),
+            (b"a\nb\n\0".to_vec(), NotText::ZeroByte { line: 3 }),
+            (b"\xff\xfea\0\n\0b".to_vec(), NotText::InvalidUtf16 { line: 2 }),
+            (b"\xff\xfe\0\xd8a\0".to_vec(), NotText::InvalidUtf16 { line: 1 }),
+        ] {
+            assert_eq!(to_utf8(&file), Err(expected), "{file:?}");
         }
     }
 

@@ -40,7 +40,7 @@ pub use keyed::Keyed;
 pub use num_bigint::BigInt;
 pub use python::{compare, float_repr, repr, str_of, str_repr};
 pub use python_json::{JsonError, read_json};
-pub use span::{FileId, SourceFile, Span, read, set_unsaved, source_count, source_of, sources};
+pub use span::{FileId, SourceFile, Span, read, read_text, set_unsaved, source_count, source_of, sources};
 pub use text::Str;
 pub use wire::MAX_VALUES;
 

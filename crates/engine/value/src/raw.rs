@@ -52,7 +52,7 @@ pub fn byte_of(c: char) -> Option<u8> {
     (c as u32).checked_sub(BASE).filter(|n| (0x80..=0xff).contains(n)).map(|n| n as u8)
 }
 
-fn char_of(byte: u8) -> char {
+pub(crate) fn char_of(byte: u8) -> char {
     char::from_u32(BASE + u32::from(byte)).expect("below the last character")
 }
 

@@ -65,10 +65,10 @@ pub fn set_unsaved(path: &Path, text: Option<Arc<str>>) {
     }
 }
 
-/// The content of a text file, or its unsaved text from an editor. UTF-16 and UTF-32 become UTF-8.
+/// The content of a text file, or its unsaved text from an editor, as [`to_utf8`](crate::encoding::to_utf8) returns it.
 ///
 /// # Errors
-/// The file cannot be read, or it looks like UTF-16 or UTF-32 but is a binary.
+/// The file cannot be read, or is not text.
 pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     let all = unsaved().read().unwrap_or_else(PoisonError::into_inner);
     if !all.is_empty()
@@ -81,10 +81,18 @@ pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(8 << 10);
     std::fs::File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
     match crate::encoding::to_utf8(&bytes) {
-        Ok(Cow::Borrowed(_)) => Ok(bytes),
-        Ok(Cow::Owned(text)) => Ok(text),
+        Ok(Cow::Borrowed(text)) if text.len() == bytes.len() => Ok(bytes),
+        Ok(text) => Ok(text.into_owned()),
         Err(why) => Err(std::io::Error::new(std::io::ErrorKind::InvalidData, why)),
     }
+}
+
+/// As [`read`], as a string in which bytes that are not UTF-8 are kept ([`crate::raw`]).
+///
+/// # Errors
+/// Those of [`read`].
+pub fn read_text(path: &Path) -> std::io::Result<String> {
+    read(path).map(|bytes| crate::raw::decode(&bytes))
 }
 
 impl FileId {

@@ -14,7 +14,8 @@ pub use url::proxy_variables;
 use super::{TaskScope, render};
 use quorate_playbook::os::plain_io;
 use quorate_playbook::settings::release::Change;
-use quorate_template::{Caller, Dialect, Error, LookupCall, Result, TemplateErrorKind, encoding};
+use quorate_template::{Caller, Dialect, Error, LookupCall, Result, TemplateErrorKind};
+use quorate_value::encoding::{Codec, to_utf8};
 use quorate_value::{Dict, Str, Value, dict, raw, str_of};
 use std::path::{Path, PathBuf};
 
@@ -124,26 +125,21 @@ fn read(scope: &TaskScope, path: &Path) -> Result<Str> {
 
 /// The text of a file in an encoding. With `strict`, invalid bytes are an error also in UTF-8.
 fn read_as(scope: &TaskScope, path: &Path, encoding: &str, strict: bool) -> Result<Str> {
-    let (mut bytes, vaulted) = bytes_of(scope, path)?;
-    let is_utf8 = matches!(encoding.to_lowercase().replace(['-', '_'], "").as_str(), "utf8" | "u8" | "utf");
+    let (bytes, vaulted) = bytes_of(scope, path)?;
     let place = path.display();
-    if is_utf8 {
-        let text = quorate_value::encoding::to_utf8(&bytes);
-        bytes = text.map_err(|why| Error::runtime(format!("{place}: {why}")))?.into_owned();
-    }
-    let text = match () {
-        () if is_utf8 && !strict => raw::decode(&bytes),
-        () => encoding::decode(&bytes, encoding).map_err(|error| {
-            if !is_utf8 {
-                return error;
-            }
+    let codec = Codec::named(encoding)?;
+    let text = if codec.is_utf8() {
+        let bytes = to_utf8(&bytes).map_err(|why| Error::runtime(format!("{place}: {why}")))?;
+        if strict { codec.decode(&bytes) } else { codec.decode_keeping(&bytes) }.map_err(|error| {
             Error::runtime(format!(
-                "{}: {place} is not UTF-8; set its encoding, for example encoding='cp1252'",
-                error.detail()
+                "{}; set its encoding, for example encoding='cp1252'",
+                error.in_file(&place)
             ))
-        })?,
+        })?
+    } else {
+        codec.decode(&bytes).map_err(|error| Error::runtime(error.in_file(&place)))?
     };
-    let text = Str::new(text.strip_prefix('\u{feff}').unwrap_or(&text));
+    let text = Str::from(text);
     Ok(if vaulted { text.secret() } else { text })
 }
 
@@ -352,7 +348,7 @@ fn pipe(term: &str) -> Result<Value> {
             output.status.code().unwrap_or(-1)
         )));
     }
-    Ok(Value::from(encoding::decode(&output.stdout, "utf-8")?.trim_end()))
+    Ok(Value::from(Codec::UTF_8.decode(&output.stdout)?.trim_end()))
 }
 
 fn lines(call: &LookupCall) -> Result<Vec<Value>> {

@@ -495,9 +495,14 @@ fn without_undefined(scope: &TaskScope, written: &Value, depth: usize) -> Result
 
 /// The text of a template file on the controller.
 pub fn source(scope: &TaskScope, path: &Path) -> Result<TemplateSource> {
-    let bytes = quorate_value::read(path).map_err(|e| {
+    let bytes = std::fs::read(path).map_err(|e| {
         Error::runtime(format!("could not read {}: {}", path.display(), quorate_playbook::os::plain_io(&e)))
     })?;
+    // Only UTF-16 is converted. As in ansible-core, all bytes of another template reach its output, also a mark.
+    let bytes = match quorate_value::encoding::to_utf8(&bytes) {
+        Ok(std::borrow::Cow::Owned(converted)) => converted,
+        _ => bytes,
+    };
     let vaulted = bytes.starts_with(b"$ANSIBLE_VAULT");
     let bytes = if vaulted {
         quorate_playbook::secrets::open(&String::from_utf8_lossy(&bytes), &scope.shared.vault)

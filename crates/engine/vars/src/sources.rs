@@ -246,9 +246,7 @@ pub fn whole_file(path: &Path) -> Option<Span> {
     full.is_file().then(|| Span::new(FileId::register(&full, "".into()), 0, 0))
 }
 
-/// Whether a file contains `etcd_cluster`, also in UTF-16 or UTF-32.
+/// Whether a file contains `etcd_cluster`.
 pub fn contains_etcd_cluster(source: &str) -> bool {
-    let mut bytes = std::fs::read(source).unwrap_or_default();
-    bytes.retain(|byte| *byte != 0);
-    String::from_utf8_lossy(&bytes).contains("etcd_cluster")
+    quorate_value::read_text(Path::new(source)).is_ok_and(|text| text.contains("etcd_cluster"))
 }

@@ -8,7 +8,6 @@ use crate::{Typo, YamlError};
 use quorate_value::{FileId, Span};
 
 fn line(text: &str, number: usize) -> &str {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     text.split('\n').nth(number).unwrap_or("").trim_end_matches('\r')
 }
 
@@ -21,7 +20,6 @@ pub(crate) fn template_at(text: &str, number: usize, column: usize) -> String {
 
 /// The line and column of a byte offset.
 pub(crate) fn place_of(text: &str, offset: usize) -> Mark {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut end = offset.min(text.len());
     while !text.is_char_boundary(end) {
         end -= 1;

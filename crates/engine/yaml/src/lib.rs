@@ -59,16 +59,15 @@ pub fn parse_all_with(text: &str, file: FileId, options: ParseOptions) -> Result
 
 /// Registers a file with its content, and reads its only document.
 pub fn parse_file(path: &Path, bytes: &[u8]) -> Result<Document, YamlError> {
-    let file = FileId::register(path, Arc::from(String::from_utf8_lossy(bytes)));
-    parse(decode(bytes, file)?, file)
+    let bytes = quorate_value::encoding::to_utf8(bytes).map_err(|why| {
+        YamlError::new(Span::new(FileId::register(path, Arc::from("")), 0, 0), why.to_string())
+    })?;
+    let file = FileId::register(path, Arc::from(String::from_utf8_lossy(&bytes)));
+    parse(decode(&bytes, file)?, file)
 }
 
 /// Converts the bytes of a file to text. The error has the position of the first byte that is not UTF-8.
 pub fn decode(bytes: &[u8], file: FileId) -> Result<&str, YamlError> {
-    if let Some(name) = quorate_value::encoding::wide_encoding(bytes) {
-        let message = format!("the file is {name}, not UTF-8");
-        return Err(YamlError::new(Span::new(file, 1, 1), message).hint("Save it as UTF-8."));
-    }
     std::str::from_utf8(bytes).map_err(|error| {
         let before = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
         let mark = hint::place_of(&before, before.len());

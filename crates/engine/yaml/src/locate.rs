@@ -13,8 +13,7 @@ pub fn locate(text: &Str, offset: usize) -> Span {
     source_of(span.file)
         .filter(|_| span.line > 0)
         .and_then(|source| {
-            let source = source.text.strip_prefix('\u{feff}').unwrap_or(&source.text);
-            let mut cursor = Cursor::at(source, span)?;
+            let mut cursor = Cursor::at(&source.text, span)?;
             cursor.skip_header();
             let target = (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at))?;
             cursor.find(&text[..target], text[target..].chars().next())

@@ -46,7 +46,7 @@ pub fn readable_part(bytes: &[u8]) -> Settings {
 /// The settings in a configuration file.
 pub fn from_file(bytes: &[u8]) -> Result<Settings, FileError> {
     let bytes = encoding::to_utf8(bytes).map_err(|why| FileError::Yaml(why.to_string()))?;
-    let text = first_document(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'));
+    let text = first_document(&String::from_utf8_lossy(&bytes));
     let options = ParseOptions { trusted: false, local_tags: false };
     let root = quorate_yaml::parse_with(&text, FileId::default(), options)
         .map_err(|e| FileError::Yaml(e.to_string()))?

@@ -9,12 +9,14 @@ mod generation_ioctl;
 mod label;
 mod mode;
 mod replace;
+mod text;
 mod times;
 
 pub use attributes::{DiffSides, WantedAttributes, attribute_flags, attribute_names, generation, read_flags};
 pub use label::{context as selinux_context, copy_label as keep_label, enabled as selinux_enabled};
 pub use mode::{parse_mode, umask};
 pub use replace::{Replacement, backup, create_numbered, remove_tree, rename_or_copy, replace_link, write};
+pub use text::{read_text, write_text};
 pub use times::set_times;
 
 use crate::Failure;

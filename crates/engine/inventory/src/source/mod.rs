@@ -442,15 +442,14 @@ fn read(path: &Path, inventory: &Inventory) -> Result<Text, InventoryError> {
         // The plain text is not registered, since registered text can be shown to the user.
         return Ok(Text { text: Arc::from(text), id: FileId::register(path, Arc::from("")), wrong: None });
     }
-    let all = quorate_value::raw::decode(&bytes);
-    let text: Arc<str> = Arc::from(all.strip_prefix('\u{feff}').unwrap_or(&all));
+    let text: Arc<str> = Arc::from(quorate_value::raw::decode(&bytes));
     let shown = if quorate_value::raw::has_invalid_bytes(&text) {
-        Arc::from(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'))
+        Arc::from(String::from_utf8_lossy(&bytes))
     } else {
         text.clone()
     };
     let id = FileId::register(path, shown);
-    Ok(Text { text, id, wrong: crate::encoding::decode(&bytes, id).err() })
+    Ok(Text { text, id, wrong: quorate_yaml::decode(&bytes, id).err() })
 }
 
 /// Makes a path absolute, and resolves `~`, `.` and `..` without following links.

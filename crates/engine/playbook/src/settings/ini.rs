@@ -3,7 +3,7 @@
 //! In: the bytes of the file. Out: its entries with their lines, or the line that is invalid, and why. Line ends of all
 //! systems are supported, and a byte order mark is ignored.
 
-use quorate_value::encoding::{lines, to_utf8};
+use quorate_value::encoding::{NotText, lines, to_utf8};
 use quorate_value::ini::{Dialect, Ini, Mistake, MistakeKind};
 use quorate_value::raw;
 
@@ -19,9 +19,12 @@ pub struct IniError {
 /// Reads the file.
 pub fn parse_ini(bytes: &[u8]) -> Result<Ini, IniError> {
     let dialect = Dialect { inline_comments: true, ..Dialect::default() };
-    let text = raw::decode(&to_utf8(bytes).map_err(|error| IniError { line: 1, text: error.to_string() })?);
+    let text = raw::decode(&to_utf8(bytes).map_err(|error| {
+        let (NotText::ZeroByte { line } | NotText::InvalidUtf16 { line }) = error;
+        IniError { line, text: error.to_string() }
+    })?);
     // Comments may have any encoding.
-    for (line, text) in (1..).zip(lines(text.strip_prefix('\u{feff}').unwrap_or(&text))) {
+    for (line, text) in (1..).zip(lines(&text)) {
         let bytes = raw::encode(dialect.without_comment(text).unwrap_or_default());
         if let Err(error) = std::str::from_utf8(&bytes) {
             let text =
@@ -99,7 +102,7 @@ mod tests {
                 "3: the section [defaults] already exists on line 1: merge them",
             ),
             (b"[defaults]\nuser = K\xf6ln", "2: the byte 0xf6 is not UTF-8: save the file as UTF-8"),
-            (b"[\0d\0\0", "1: the file is UTF-16, not UTF-8: save it as UTF-8"),
+            (b"[\0d\0\0", "1: line 1 has a zero byte, so the file is not UTF-8 text: save it as UTF-8"),
         ] {
             assert_eq!(value(text, "user"), Err(expected.to_owned()));
         }

@@ -438,56 +438,13 @@ pub(super) async fn template(call: &ActionCall<'_>) -> ActionResult {
     args.insert("src", path.display().to_string());
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let stem = name.clone();
-    let bytes: Arc<[u8]> = encoded(&output, &encoding)?.into();
+    let bytes = quorate_value::encoding::Codec::named(&encoding).and_then(|codec| codec.encode(&output));
+    let bytes: Arc<[u8]> = bytes.map_err(|error| TaskFailure::action(error.to_string()))?.into();
     let outcome = send_bytes(call, args, bytes, Some(&stem)).await?;
     let (mut result, effects) = outcome;
     set_diff_source(&mut result, &path);
     Ok((result, effects))
 }
-
-/// Encodes text for a file.
-fn encoded(text: &str, encoding: &str) -> Result<Vec<u8>, TaskFailure> {
-    let name = encoding.to_ascii_lowercase().replace(['-', '_', ' '], "");
-    let utf16 = |big: bool| -> Vec<u8> {
-        text.encode_utf16()
-            .flat_map(|unit| if big { unit.to_be_bytes() } else { unit.to_le_bytes() })
-            .collect()
-    };
-    let single_byte = |byte: &dyn Fn(char) -> Option<u8>| -> Result<Vec<u8>, TaskFailure> {
-        text.chars()
-            .enumerate()
-            .map(|(at, letter)| {
-                byte(letter).ok_or_else(|| {
-                    TaskFailure::action(format!(
-                        "'{encoding}' codec can't encode character '\\u{:04x}' in position {at}",
-                        u32::from(letter)
-                    ))
-                })
-            })
-            .collect()
-    };
-    let latin = |letter: char| u8::try_from(u32::from(letter)).ok();
-    match name.as_str() {
-        "utf8" => Ok(quorate_value::raw::encode(text)),
-        "utf8sig" => Ok([b"\xef\xbb\xbf".as_slice(), text.as_bytes()].concat()),
-        "utf16" => Ok([vec![0xff, 0xfe], utf16(false)].concat()),
-        "utf16le" => Ok(utf16(false)),
-        "utf16be" => Ok(utf16(true)),
-        "ascii" | "usascii" => single_byte(&|letter| letter.is_ascii().then(|| latin(letter)).flatten()),
-        "latin1" | "iso88591" | "l1" => single_byte(&latin),
-        "cp1252" | "windows1252" => single_byte(&|letter| match letter {
-            '\u{80}'..='\u{9f}' => None,
-            letter => latin(letter).or_else(|| {
-                let at = CP1252.chars().position(|known| known == letter && known != ' ')?;
-                u8::try_from(0x80 + at).ok()
-            }),
-        }),
-        _ => Err(TaskFailure::action(format!("unknown encoding: {encoding}"))),
-    }
-}
-
-/// The characters from 0x80 to 0x9F in Windows-1252. A space marks an unused position.
-const CP1252: &str = "€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ";
 
 /// Sets the header of the difference to the file on the controller, as ansible-core does.
 fn set_diff_source(result: &mut Dict, path: &Path) {

@@ -2,7 +2,6 @@
 
 use super::sequence::flag;
 use super::{Filter, filter};
-use crate::encoding::{decode, encode};
 use crate::error::{Error, Result};
 use crate::eval::{ArgValues, Vm};
 use crate::hashes::{digest, hex};
@@ -11,6 +10,7 @@ use crate::rt::{NativeObject, V};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use quorate_value::Str;
+use quorate_value::encoding::Codec;
 
 pub(super) static FILTERS: [Filter; 8] = [
     filter("b64decode", b64decode),
@@ -33,14 +33,14 @@ fn b64encode(vm: &Vm, args: ArgValues) -> Result<V> {
     let bytes = match value.unwrap_or(V::Null) {
         V::Native(native) => match &*native {
             NativeObject::Bytes(bytes) => bytes.to_vec(),
-            _ => encode(&vm.to_text(&V::Native(native))?, &encoding, "strict")?,
+            _ => Codec::named(&encoding)?.encode(&vm.to_text(&V::Native(native))?)?,
         },
         other => {
             let text = vm.to_text(&other)?;
             if quorate_value::raw::has_invalid_bytes(&text) {
                 quorate_value::raw::encode(&text)
             } else {
-                encode(&text, &encoding, "strict")?
+                Codec::named(&encoding)?.encode(&text)?
             }
         }
     };
@@ -80,11 +80,8 @@ fn b64decode(vm: &Vm, args: ArgValues) -> Result<V> {
         base64::engine::GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
     );
     let bytes = lenient.decode(symbols).map_err(|error| Error::runtime(error.to_string()))?;
-    // like Python's surrogateescape, keep bytes that are not UTF-8
-    if matches!(encoding.to_lowercase().as_str(), "utf-8" | "utf8" | "utf_8") {
-        return Ok(V::text(quorate_value::raw::decode(&bytes)));
-    }
-    decode(&bytes, &encoding).map(V::text)
+    // like Python's surrogateescape, keep bytes that are no characters
+    Ok(V::text(Codec::named(&encoding)?.decode_keeping(&bytes)?))
 }
 
 fn bytes_of(vm: &Vm, value: Option<V>) -> Result<Vec<u8>> {

@@ -80,7 +80,7 @@ fn urldecode(vm: &Vm, args: ArgValues) -> Result<V> {
     {
         return Ok(V::text(String::from_utf8_lossy(&out).into_owned()));
     }
-    crate::encoding::decode(&out, &encoding).map(V::text)
+    Ok(V::text(quorate_value::encoding::Codec::named(&encoding)?.decode(&out)?))
 }
 
 fn urlsplit(vm: &Vm, args: ArgValues) -> Result<V> {

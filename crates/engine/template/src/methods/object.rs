@@ -163,12 +163,16 @@ pub(super) fn call(vm: &Vm, native: &NativeObject, name: &str, args: ArgValues) 
             let [encoding, errors] = args.bind("decode", ["encoding", "errors"], 0)?;
             let encoding = encoding.map_or(Ok(Str::new("utf-8")), |value| vm.to_text(&value))?;
             let errors = errors.map_or(Ok(Str::new("strict")), |value| vm.to_text(&value))?;
-            match crate::encoding::decode(bytes, &encoding) {
-                Err(_) if errors.as_str() == "replace" => {
-                    Ok(V::text(String::from_utf8_lossy(bytes).into_owned()))
-                }
-                decoded => decoded.map(V::text),
-            }
+            let codec = quorate_value::encoding::Codec::named(&encoding)?;
+            let kept = |instead: &str| {
+                let is_kept = |c| quorate_value::raw::byte_of(c).is_some();
+                codec.decode_keeping(bytes).map(|text| text.replace(is_kept, instead))
+            };
+            Ok(V::text(match errors.as_str() {
+                "replace" => kept("\u{fffd}"),
+                "ignore" => kept(""),
+                _ => codec.decode(bytes),
+            }?))
         }
         NativeObject::Group(key, items) => {
             super::list::call_fixed(vm, &[key.clone(), items.clone()], "tuple", name, args)

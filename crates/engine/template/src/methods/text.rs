@@ -4,6 +4,7 @@ use crate::error::{Error, Result};
 use crate::eval::{ArgValues, Vm, count_up_to};
 use crate::rt::{NativeObject, V};
 use quorate_value::Str;
+use quorate_value::encoding::Codec;
 pub(crate) use quorate_value::encoding::split_lines;
 
 use super::integer_argument;
@@ -437,8 +438,7 @@ pub(super) fn call(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V
             let [encoding, errors] = args.bind("encode", ["encoding", "errors"], 0)?;
             let encoding = encoding.map_or(Ok(Str::new("utf-8")), |value| vm.to_text(&value))?;
             let errors = errors.map_or(Ok(Str::new("strict")), |value| vm.to_text(&value))?;
-            crate::encoding::encode(text, &encoding, &errors)
-                .map(|bytes| V::native(NativeObject::Bytes(bytes.into())))
+            Ok(V::native(NativeObject::Bytes(encode(text, &encoding, &errors)?.into())))
         }
         "maketrans" | "translate" => translate(vm, text, name, args),
         _ => Err(Error::runtime(format!("'str' object has no attribute '{name}'"))),
@@ -493,6 +493,19 @@ fn starts_or_ends(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V>
             )))
         }
     }
+}
+
+/// `str.encode`. `errors` determines what happens to characters that the encoding does not have.
+fn encode(text: &str, encoding: &str, errors: &str) -> Result<Vec<u8>> {
+    let codec = Codec::named(encoding)?;
+    let instead: fn(char) -> String = match errors {
+        "ignore" => |_| String::new(),
+        "replace" => |_| "?".to_owned(),
+        "xmlcharrefreplace" => |c| format!("&#{};", u32::from(c)),
+        _ => return Ok(codec.encode(text)?),
+    };
+    let text: String = text.chars().map(|c| if codec.has(c) { c.to_string() } else { instead(c) }).collect();
+    Ok(codec.encode(&text)?)
 }
 
 fn translate(vm: &Vm, text: &Str, name: &str, args: ArgValues) -> Result<V> {

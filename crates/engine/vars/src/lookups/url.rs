@@ -67,7 +67,7 @@ fn request(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller, url: &str)
         let written = || scope.shared.settings.written("url_lookup", short).map(str::to_owned);
         Ok(variable.or_else(written).map(Value::from))
     };
-    let text = |name: &str| Ok(option(name)?.filter(|value| !value.is_null()).map(|value| str_of(&value)));
+    let text = |name: &str| option(name).map(|value| value.filter(|it| !it.is_null()).map(|it| str_of(&it)));
     let is = |name: &str, otherwise: bool| -> Result<bool> {
         Ok(option(name)?.as_ref().and_then(Value::to_bool_loose).unwrap_or(otherwise))
     };

@@ -175,7 +175,10 @@ fn bytes_must_be_utf8() {
     let error = |bytes: &[u8]| parse_file(Path::new("/t.yml"), bytes).unwrap_err();
     let wrong = error(b"a: 1\nb\xc3\xa9: \xff\n");
     assert_eq!(wrong.report(), "/t.yml:2:5: the byte 0xff here is not UTF-8\nhint: Save the file as UTF-8.");
-    assert_eq!(error(b"\xff\xfea\0").message(), "the file is UTF-16, not UTF-8");
+    assert_eq!(
+        error(b"a\0").message(),
+        "line 1 has a zero byte, so the file is not UTF-8 text: save it as UTF-8"
+    );
     let root = parse_file(Path::new("/t.yml"), b"\xef\xbb\xbfa: 1\n").unwrap().root;
     assert_eq!((root.get("a").unwrap().span.line, root.get("a").unwrap().span.column), (1, 4));
 }

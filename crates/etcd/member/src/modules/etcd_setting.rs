@@ -252,7 +252,7 @@ fn same(one: &Settings, other: &Settings) -> bool {
 }
 
 fn read(path: &str) -> Option<String> {
-    std::fs::read_to_string(path).ok()
+    files::read_text(path).ok()
 }
 
 pub(super) fn copy_of(path: &str, suffix: &str, is_hidden: bool) -> String {
@@ -274,7 +274,7 @@ fn write(path: &str, text: &str, copy: &str) -> Result<(), Failure> {
     if !std::path::Path::new(copy).exists() {
         keep().map_err(|error| io_failure("could not write", copy, &error))?;
     }
-    files::write(&files::real_path(path), text.as_bytes(), &WantedAttributes::default())
+    files::write_text(&files::real_path(path), text, &WantedAttributes::default())
 }
 
 /// The lines that differ, each with `-` or `+`.

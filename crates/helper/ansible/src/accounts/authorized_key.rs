@@ -86,7 +86,7 @@ impl Module for AuthorizedKey {
                 Key::parse(line).ok_or_else(|| Failure::new(format!("invalid key specified: {line}")))
             })
             .collect::<Result<_, _>>()?;
-        let before = match std::fs::read_to_string(&path) {
+        let before = match files::read_text(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
             Err(error) => return Err(files::io_failure("could not read", &path, &error)),
@@ -115,7 +115,7 @@ impl Module for AuthorizedKey {
                 group: Some(user.gid.to_string()),
                 ..WantedAttributes::default()
             };
-            files::write(&path, after.as_bytes(), &settings)?;
+            files::write_text(&path, &after, &settings)?;
         }
         let outcome = Outcome::changed_if(changed).with_all(dict! {
             "user" => name,

@@ -46,8 +46,7 @@ impl Module for Htpasswd {
         let present = args.text("state") == "present";
         let exists = Path::new(path).exists();
         let text = if exists {
-            std::fs::read_to_string(path)
-                .map_err(|error| files::io_failure("could not read", path, &error))?
+            files::read_text(path).map_err(|error| files::io_failure("could not read", path, &error))?
         } else {
             String::new()
         };
@@ -109,7 +108,7 @@ impl Module for Htpasswd {
                 edit::make_parent(path)?;
             }
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
-            edit::write(path, text.as_bytes(), None, &wanted, ctx)?;
+            edit::write(path, &text, &wanted, ctx)?;
         }
         if !Path::new(path).exists() {
             return Ok(Outcome::changed_if(changed).msg(msg));

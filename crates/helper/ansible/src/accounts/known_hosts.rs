@@ -53,7 +53,7 @@ impl Module for KnownHosts {
         }
         let entries = key.map(|key| check_keys(&host, key)).transpose()?.unwrap_or_default();
         let path = args.text("path");
-        let before = match std::fs::read_to_string(path) {
+        let before = match files::read_text(path) {
             Ok(text) => Some(text),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
             Err(error) => return Err(files::io_failure("could not read", path, &error)),
@@ -77,7 +77,7 @@ impl Module for KnownHosts {
                     parent.display()
                 )));
             }
-            files::write(path, after.as_bytes(), &WantedAttributes::default())?;
+            files::write_text(path, &after, &WantedAttributes::default())?;
         }
         let mut outcome = Outcome::changed_if(changed);
         if !(ctx.check && changed) {

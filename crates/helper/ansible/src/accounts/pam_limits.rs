@@ -72,7 +72,7 @@ impl Module for PamLimits {
             ));
         }
         let path = args.text("dest");
-        let before = match std::fs::read_to_string(path) {
+        let before = match files::read_text(path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
             Err(error) => return Err(files::io_failure("could not read", path, &error)),
@@ -93,7 +93,7 @@ impl Module for PamLimits {
                 {
                     outcome.set("backup_file", copy);
                 }
-                files::write(path, after.as_bytes(), &WantedAttributes::default())?;
+                files::write_text(path, &after, &WantedAttributes::default())?;
             }
             outcome = outcome.diff(Diff::texts(before, after));
         }

@@ -55,7 +55,7 @@ impl Module for Pamd {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = format!("{}/{}", args.text("path").trim_end_matches('/'), args.text("name"));
-        let text = std::fs::read_to_string(&path).map_err(|error| {
+        let text = files::read_text(&path).map_err(|error| {
             Failure::new(format!(
                 "Unable to open/read PAM module file {path} with error {}: '{path}'.",
                 errno(&error)
@@ -69,7 +69,7 @@ impl Module for Pamd {
                 copy = files::backup(&path)?;
             }
             let now = clock::datetime(&clock::now()).replace(' ', "T");
-            edit::write(&path, written(&lines, &now).as_bytes(), None, &WantedAttributes::default(), ctx)?;
+            edit::write(&path, &written(&lines, &now), &WantedAttributes::default(), ctx)?;
         }
         Ok(Outcome::changed_if(count > 0)
             .with("change_count", count as i64)

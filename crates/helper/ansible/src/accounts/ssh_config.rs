@@ -93,7 +93,7 @@ impl Module for SshConfig {
             (None, None) => "/etc/ssh/ssh_config".to_owned(),
         };
         let exists = Path::new(&path).exists();
-        let before = match std::fs::read_to_string(&path) {
+        let before = match files::read_text(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
             Err(error) => return Err(files::io_failure("could not read", &path, &error)),
@@ -128,7 +128,7 @@ impl Module for SshConfig {
             let group =
                 args.str("group").map(str::to_owned).or(user.as_ref().map(|user| user.gid.to_string()));
             let mode = (!exists || user.is_some()).then(|| Value::from("0600"));
-            edit::write(&path, after.as_bytes(), None, &WantedAttributes::default(), ctx)?;
+            edit::write(&path, &after, &WantedAttributes::default(), ctx)?;
             WantedAttributes { mode, owner, group, ..WantedAttributes::default() }.apply(&path, ctx, None)?;
         }
         let host_if = |this: bool| -> Value { Some(host).filter(|_| this && changed).into_iter().collect() };

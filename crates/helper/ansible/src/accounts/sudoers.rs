@@ -45,7 +45,7 @@ impl Module for Sudoers {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let file = Path::new(args.text("sudoers_path")).join(args.text("name"));
         let path = file.to_string_lossy().into_owned();
-        let existing = std::fs::read_to_string(&file).ok();
+        let existing = files::read_text(&file).ok();
         if args.text("state") == "absent" {
             if existing.is_some() && !ctx.check {
                 std::fs::remove_file(&file)
@@ -74,7 +74,7 @@ impl Module for Sudoers {
         }
         if !ctx.check {
             let wanted = WantedAttributes { mode: Some(Value::from("0440")), ..WantedAttributes::default() };
-            files::write(&path, text.as_bytes(), &wanted)?;
+            files::write_text(&path, &text, &wanted)?;
         }
         Ok(Outcome::changed())
     }

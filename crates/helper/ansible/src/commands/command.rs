@@ -223,7 +223,7 @@ fn execute(
     // convert the output without copying it, since it can be large
     let text = |bytes: Vec<u8>| {
         let text = String::from_utf8(bytes);
-        let mut text = text.unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
+        let mut text = text.unwrap_or_else(|error| quorate_value::raw::decode(error.as_bytes()));
         if args.bool("strip_empty_ends") {
             text.truncate(text.trim_end_matches(['\r', '\n']).len());
         }

@@ -8,7 +8,8 @@ use quorate_module::spec::{ConstValue, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::glob::fnmatch;
 use quorate_system::process::errno;
-use quorate_value::{Dict, Value, str_repr};
+use quorate_value::encoding::Codec;
+use quorate_value::{Dict, Value, raw, str_repr};
 use std::fs::{DirEntry, Metadata};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -289,34 +290,23 @@ impl<'a> Search<'a> {
     fn content_matches(&mut self, path: &str) -> bool {
         let Some(regex) = &self.contains else { return true };
         let Ok(bytes) = std::fs::read(path) else { return false };
-        let encoding = self.args.nonempty("encoding").unwrap_or("utf-8");
-        let utf8 = matches!(encoding.to_lowercase().as_str(), "utf-8" | "utf8");
-        if utf8 && self.args.nonempty("encoding").is_some() && std::str::from_utf8(&bytes).is_err() {
-            let why = format!(
-                "Failed to read the file {path} due to an encoding error. current encoding: {encoding}"
-            );
-            let directory = Path::new(path).parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
-            self.skip(&directory, why);
-            return false;
-        }
-        let other = charset(encoding).filter(|_| !utf8);
-        if other.is_none() && !utf8 {
-            let directory = Path::new(path).parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
-            self.skip(&directory, format!("unknown encoding: {encoding}"));
-            return false;
-        }
-        let (text, wrong) = match other {
-            Some(other) => other.decode_without_bom_handling(&bytes),
-            None => (String::from_utf8_lossy(&bytes), false),
+        let text = match self.args.nonempty("encoding") {
+            None => Ok(raw::decode(&bytes)),
+            Some(name) => Codec::named(name).map_err(|error| error.to_string()).and_then(|codec| {
+                codec.decode(&bytes).map_err(|_| {
+                    format!(
+                        "Failed to read the file {path} due to an encoding error. current encoding: {name}"
+                    )
+                })
+            }),
         };
-        if wrong {
-            let why = format!(
-                "Failed to read the file {path} due to an encoding error. current encoding: {encoding}"
-            );
-            let directory = Path::new(path).parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
-            self.skip(&directory, why);
-            return false;
-        }
+        let text = match text {
+            Ok(text) => text,
+            Err(why) => {
+                self.skip(&Path::new(path).parent().unwrap_or(Path::new("/")).to_string_lossy(), why);
+                return false;
+            }
+        };
         if self.args.bool("read_whole_file") {
             return regex.found_in(&text).unwrap_or(false);
         }
@@ -324,31 +314,9 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Finds a character set by its name in Python or on the web.
-pub(crate) fn charset(name: &str) -> Option<&'static encoding_rs::Encoding> {
-    let dashed = name.replace('_', "-");
-    let bare = dashed.replace('-', "");
-    // Python has the byte order as a separate word: `utf_16_le`
-    let ordered = dashed.replace("-le", "le").replace("-be", "be");
-    [name, &dashed, &bare, &ordered]
-        .iter()
-        .find_map(|label| encoding_rs::Encoding::for_label(label.as_bytes()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn character_sets_are_found_by_name() {
-        for (name, found) in
-            [("gbk", true), ("latin_1", true), ("utf_16_le", true), ("cp1251", true), ("none", false)]
-        {
-            assert_eq!(charset(name).is_some(), found, "{name}");
-        }
-        let bytes = [0xc4, 0xe3, 0xba, 0xc3];
-        assert_eq!(charset("GBK").unwrap().decode_without_bom_handling(&bytes), ("你好".into(), false));
-    }
 
     #[test]
     fn ages_and_sizes_are_parsed() {

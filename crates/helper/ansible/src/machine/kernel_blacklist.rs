@@ -30,7 +30,7 @@ impl Module for KernelBlacklist {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let (name, path, state) = (args.text("name"), args.text("blacklist_file"), args.text("state"));
-        let read = std::fs::read_to_string(path);
+        let read = files::read_text(path);
         let missing = read.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound);
         let text = match read {
             Err(error) if !missing => return Err(files::io_failure("could not read", path, &error)),
@@ -53,7 +53,7 @@ impl Module for KernelBlacklist {
             if !after.is_empty() {
                 text.push('\n');
             }
-            files::write(path, text.as_bytes(), &WantedAttributes::default())?;
+            files::write_text(path, &text, &WantedAttributes::default())?;
         }
         let list = |lines: &[String]| lines.iter().map(String::as_str).collect::<Value>();
         let mut outcome = Outcome::changed_if(differs || missing)

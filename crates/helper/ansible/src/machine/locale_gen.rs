@@ -43,7 +43,7 @@ impl Module for LocaleGen {
             return Err(fail(format!("{FILE} is missing. Is the package \"locales\" installed?")));
         }
         let read = |path: &str| {
-            std::fs::read_to_string(path).map_err(|error| files::io_failure("could not read", path, &error))
+            files::read_text(path).map_err(|error| files::io_failure("could not read", path, &error))
         };
         let text = read(FILE)?;
         let supported =
@@ -66,7 +66,7 @@ impl Module for LocaleGen {
         if differs && !ctx.check {
             let after = changed_file(&text, &names, present);
             if after != text {
-                files::write(FILE, after.as_bytes(), &WantedAttributes::default())?;
+                files::write_text(FILE, &after, &WantedAttributes::default())?;
             }
             let output = ctx.run(&ctx.command([ctx.program("locale-gen")?]).env("LC_ALL", "C"))?;
             if !output.ok() {

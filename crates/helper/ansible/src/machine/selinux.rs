@@ -31,7 +31,7 @@ impl Module for Selinux {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let (path, state) = (args.text("configfile"), args.text("state"));
-        let text = std::fs::read_to_string(path).map_err(|_| {
+        let text = files::read_text(path).map_err(|_| {
             Failure::new(format!("Unable to find file {path}")).with(
                 "details",
                 "Please install SELinux-policy package, if this package is not installed previously.",
@@ -82,7 +82,7 @@ impl Module for Selinux {
             }
         }
         if after != text && !ctx.check {
-            files::write(path, after.as_bytes(), &WantedAttributes::default())?;
+            files::write_text(path, &after, &WantedAttributes::default())?;
         }
         if args.bool("update_kernel_param") {
             let grubby = ctx.program("grubby")?;

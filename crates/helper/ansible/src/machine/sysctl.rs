@@ -52,7 +52,7 @@ impl Module for Sysctl {
         }
         let wanted = (args.text("state") == "present").then(|| normalize(args.text("value")));
         let path = args.text("sysctl_file");
-        let before = match std::fs::read_to_string(path) {
+        let before = match files::read_text(path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
             Err(error) => return Err(files::io_failure("could not read", path, &error)),
@@ -83,7 +83,7 @@ impl Module for Sysctl {
                 }
             }
             if file_changed {
-                files::write(path, after.as_bytes(), &WantedAttributes::default())?;
+                files::write_text(path, &after, &WantedAttributes::default())?;
             }
             if args.bool("reload") && (file_changed || stale || kernel_changed) {
                 let output = call(&["-p", path])?;

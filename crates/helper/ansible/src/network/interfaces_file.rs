@@ -59,8 +59,8 @@ impl Module for InterfacesFile {
         if present && args.has("option") && !args.has("value") {
             return Err(Failure::new("Value must be set if option is defined and state is 'present'"));
         }
-        let before = std::fs::read_to_string(path)
-            .map_err(|error| files::io_failure("could not read", path, &error))?;
+        let before =
+            files::read_text(path).map_err(|error| files::io_failure("could not read", path, &error))?;
         let mut lines = edit::lines(&before);
         if let (Some(iface), Some(option)) = (args.str("iface"), args.str("option")) {
             let change = OptionChange {
@@ -84,7 +84,7 @@ impl Module for InterfacesFile {
             {
                 outcome.set("backup_file", copy);
             }
-            edit::write(path, after.as_bytes(), None, &wanted, ctx)?;
+            edit::write(path, &after, &wanted, ctx)?;
         }
         if wanted.apply(path, ctx, None)? {
             outcome.set_changed(true);

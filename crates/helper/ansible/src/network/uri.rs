@@ -13,6 +13,7 @@ use quorate_module::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, files};
 use quorate_protocol::hash_from_hex;
 use quorate_system::glob;
+use quorate_value::encoding::Codec;
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::io::Read as _;
 use std::path::Path;
@@ -245,10 +246,9 @@ fn is_json(kind: &str) -> bool {
 /// Decodes text by the character set in its media type.
 fn decode(bytes: &[u8], kind: &str) -> String {
     let charset = kind.split(';').find_map(|part| part.trim().strip_prefix("charset=")).unwrap_or("utf-8");
-    match charset.trim_matches('"') {
-        "iso-8859-1" | "latin-1" | "latin1" => bytes.iter().map(|byte| char::from(*byte)).collect(),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    }
+    let text = Codec::named(charset.trim_matches('"')).and_then(|codec| codec.decode_keeping(bytes));
+    // the response may have done its work, so a wrong name in it must not fail the task
+    text.unwrap_or_else(|_| quorate_value::raw::decode(bytes))
 }
 
 fn cookies(response: &HttpResponse) -> (Dict, String) {

@@ -120,9 +120,9 @@ fn write(args: &Args, old: &BTreeMap<String, String>, new: &BTreeMap<String, Str
         }
         let mode = if current.is_none() { args.value("mode").cloned() } else { None };
         let default_mode = current.is_none().then(|| Value::from("0644"));
-        files::write(
+        files::write_text(
             path,
-            text.as_bytes(),
+            text,
             &WantedAttributes { mode: mode.or(default_mode), ..WantedAttributes::default() },
         )?;
     }
@@ -151,7 +151,7 @@ fn set_ppa(args: &Args, ctx: &Ctx, archive: &str) -> Result<bool, Failure> {
     let (owner, name) = archive.split_once('/').unwrap_or((archive, "ppa"));
     let mark = format!("/{owner}/{name}/ubuntu");
     let current = std::fs::read_dir("/etc/apt/sources.list.d").into_iter().flatten().flatten().any(|entry| {
-        std::fs::read_to_string(entry.path()).is_ok_and(|text| {
+        files::read_text(entry.path()).is_ok_and(|text| {
             text.lines().any(|line| !line.trim_start().starts_with('#') && line.contains(&mark))
         })
     });

@@ -114,7 +114,7 @@ impl Module for YumRepository {
             return Err(Failure::new("Repo ID must not contain brackets or newlines."));
         }
         let path = format!("{directory}/{}.repo", args.str("file").unwrap_or(name));
-        let before = match std::fs::read_to_string(&path) {
+        let before = match files::read_text(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
             Err(error) => return Err(files::io_failure("Problem reading file", &path, &error)),
@@ -135,9 +135,9 @@ impl Module for YumRepository {
                     .map_err(|error| files::io_failure("Cannot remove empty repo file", &path, &error))?;
             } else {
                 let text = to_text(&sections, "\n\t");
-                files::write(
+                files::write_text(
                     &path,
-                    text.as_bytes(),
+                    &text,
                     &WantedAttributes { unsafe_writes: wanted.unsafe_writes, ..WantedAttributes::default() },
                 )?;
             }

@@ -9,7 +9,7 @@ use quorate_module::files::{self, WantedAttributes};
 use quorate_module::spec::{Param, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_system::users;
-use quorate_value::Value;
+use quorate_value::{Value, raw};
 use std::io::Write;
 use std::path::Path;
 use table::CronLines;
@@ -185,8 +185,8 @@ impl<'a> Crontab<'a> {
 
     pub(crate) fn read(&self, ctx: &Ctx) -> Result<Option<String>, Failure> {
         match self {
-            Crontab::File(path) => match std::fs::read(path) {
-                Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
+            Crontab::File(path) => match files::read_text(path) {
+                Ok(text) => Ok(Some(text)),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
                 Err(error) => Err(files::io_failure("could not read", path, &error)),
             },
@@ -194,7 +194,7 @@ impl<'a> Crontab<'a> {
                 let output = ctx.run(&self.command(ctx)?.arg("-l"))?;
                 // `crontab` returns 1 if the user has no crontab
                 match output.rc {
-                    0 => Ok(Some(table::without_banner(&output.stdout_text()))),
+                    0 => Ok(Some(table::without_banner(&raw::decode(&output.stdout)))),
                     1 => Ok(None),
                     _ => Err(Failure::of_command("Unable to read crontab", &output)),
                 }
@@ -212,7 +212,7 @@ impl<'a> Crontab<'a> {
         let (path, mut file) =
             files::create_numbered(|number| name(number).to_string_lossy().into_owned())
                 .map_err(|error| Failure::new(format!("Could not make backup of the crontab: {error}")))?;
-        file.write_all(text.as_bytes()).map_err(|error| {
+        file.write_all(&raw::encode(text)).map_err(|error| {
             Failure::new(format!("Could not make backup of the crontab to {path}: {error}"))
         })?;
         Ok(Some(path))
@@ -223,10 +223,10 @@ impl<'a> Crontab<'a> {
             Crontab::File(path) => {
                 let new = !Path::new(path).exists();
                 let mode = new.then(|| Value::from("0644"));
-                files::write(path, text.as_bytes(), &WantedAttributes { mode, ..WantedAttributes::default() })
+                files::write_text(path, text, &WantedAttributes { mode, ..WantedAttributes::default() })
             }
             Crontab::User(_) => {
-                let output = ctx.run(&self.command(ctx)?.arg("-").input(text))?;
+                let output = ctx.run(&self.command(ctx)?.arg("-").input(raw::encode(text)))?;
                 if output.ok() {
                     Ok(())
                 } else {

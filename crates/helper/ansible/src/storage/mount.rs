@@ -141,7 +141,7 @@ struct Task<'a> {
 
 impl Task<'_> {
     fn change_fstab(&mut self, change: impl Fn(&str) -> String) -> Result<bool, Failure> {
-        let before = match std::fs::read_to_string(self.fstab) {
+        let before = match files::read_text(self.fstab) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
             Err(error) => return Err(files::io_failure("could not read", self.fstab, &error)),
@@ -156,7 +156,7 @@ impl Task<'_> {
             {
                 self.backup = copy;
             }
-            files::write(self.fstab, after.as_bytes(), &WantedAttributes::default())?;
+            files::write_text(self.fstab, &after, &WantedAttributes::default())?;
         }
         Ok(true)
     }
@@ -257,7 +257,7 @@ impl Task<'_> {
 
     fn ensure_mounted(&mut self) -> Result<bool, Failure> {
         let created = self.create_mount_point()?;
-        let before = std::fs::read_to_string(self.fstab).unwrap_or_default();
+        let before = files::read_text(self.fstab).unwrap_or_default();
         let written = self.write_entry()?;
         let mounted = self.mounted_device().is_some();
         if self.ctx.check {
@@ -287,7 +287,7 @@ impl Task<'_> {
         }
         // restore `fstab` and remove the new directory if the file system cannot be mounted
         if written {
-            files::write(self.fstab, before.as_bytes(), &WantedAttributes::default())?;
+            files::write_text(self.fstab, &before, &WantedAttributes::default())?;
         }
         if created {
             std::fs::remove_dir(self.entry.path).ok(); // the failure below has the error that matters

@@ -67,7 +67,7 @@ impl Module for BlockInFile {
             return Ok(Outcome::ok().msg(format!("File {path} not present")));
         }
         let text = FileText::read_encoded(path, exists, args)?;
-        let block = Block::from_args(args, &text)?;
+        let block = Block::from_args(args)?;
         let after = block.edit(&text.text)?;
         let (changed, msg) = if exists && after == text.text {
             (false, "")
@@ -111,15 +111,15 @@ enum Insert {
 }
 
 impl Block {
-    fn from_args(args: &Args, text: &FileText) -> Result<Block, Failure> {
-        let mark = |which: &str| text.adapt(&args.text("marker").replace("{mark}", args.text(which))) + "\n";
+    fn from_args(args: &Args) -> Result<Block, Failure> {
+        let mark = |which: &str| args.text("marker").replace("{mark}", args.text(which)) + "\n";
         let (begin, end) = (mark("marker_begin"), mark("marker_end"));
         let present = args.text("state") == "present";
-        let content = text.adapt(args.text("block"));
+        let content = args.text("block");
         let mut lines = Vec::new();
         if present && !content.is_empty() {
             lines.push(begin.clone());
-            lines.extend(edit::lines(&content));
+            lines.extend(edit::lines(content));
             if let Some(last) = lines.last_mut().filter(|last| !last.ends_with('\n')) {
                 last.push('\n');
             }
@@ -128,7 +128,7 @@ impl Block {
         let compile = |pattern: &str| {
             let multiline = pattern.starts_with("(?")
                 && pattern.split(')').next().is_some_and(|flags| flags.contains('m'));
-            Ok::<_, Failure>((Regex::new(&text.adapt(pattern), RegexFlags::default())?, multiline))
+            Ok::<_, Failure>((Regex::new(pattern, RegexFlags::default())?, multiline))
         };
         let insert = match (args.str("insertafter"), args.str("insertbefore")) {
             (None | Some("EOF"), None) => Insert::End,

@@ -1,16 +1,14 @@
 //! Code that the modules for text files share: reads a file, checks the new text, and replaces the file.
 //!
-//! **Invariant:** bytes that are not valid UTF-8 stay unchanged if another part of the file is edited.
-
-mod charset;
+//! **Invariant:** bytes that are no characters in the file's encoding stay unchanged if another part of it is edited.
 
 use crate::files::copy::single::run_validate;
-use charset::Charset;
 use quorate_module::args::Args;
 use quorate_module::files::{self, Replacement, WantedAttributes};
 use quorate_module::spec::Param;
 use quorate_module::{Ctx, Failure};
-use quorate_value::{Dict, Value, dict};
+use quorate_value::encoding::Codec;
+use quorate_value::{Dict, Value, dict, raw};
 use std::io::Write as _;
 use std::path::Path;
 
@@ -20,74 +18,41 @@ pub(crate) const ENCODING: Param = Param::str("encoding")
     .default_str("utf-8")
     .doc("Character set of the file, such as `latin-1` or `utf-16`.");
 
-/// The text of a file. If the file is not valid UTF-8, each byte is stored as one character. Arguments must then be
-/// converted in the same way ([`FileText::adapt`]).
+/// The text of a file. Bytes that are no characters in its encoding are kept in it, as [`raw`] describes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FileText {
+pub(crate) struct FileText<'a> {
     pub(crate) text: String,
-    bytewise: bool,
-    /// The character set, unless it is UTF-8.
-    charset: Option<Charset>,
+    codec: Codec<'a>,
 }
 
-impl FileText {
+impl<'a> FileText<'a> {
     /// Reads a file; the text is empty if `exists` is false.
-    pub(crate) fn read(path: &str, exists: bool) -> Result<FileText, Failure> {
+    pub(crate) fn read(path: &str, exists: bool, codec: Codec<'a>) -> Result<Self, Failure> {
         if !exists {
-            return Ok(FileText::of(Vec::new()));
+            return Ok(FileText { text: String::new(), codec });
         }
-        std::fs::read(path)
-            .map(FileText::of)
-            .map_err(|error| files::io_failure("could not read", path, &error))
+        let bytes = std::fs::read(path).map_err(|error| files::io_failure("could not read", path, &error))?;
+        let text = codec.decode_keeping(&bytes).map_err(|error| Failure::new(error.in_file(path)))?;
+        Ok(FileText { text, codec })
     }
 
     /// As [`FileText::read`], in the character set of the parameter [`ENCODING`].
-    pub(crate) fn read_encoded(path: &str, exists: bool, args: &Args) -> Result<FileText, Failure> {
-        let name = args.text("encoding");
-        let charset = Charset::named(name)?;
-        let read = FileText::read(path, exists)?;
-        let Some(charset) = charset else { return Ok(read) };
-        let text = charset.decode(&read.bytes(&read.text));
-        let text = text.ok_or_else(|| Failure::new(format!("{path} is not text in the encoding {name}")))?;
-        Ok(FileText { text, bytewise: false, charset: Some(charset) })
+    pub(crate) fn read_encoded(path: &str, exists: bool, args: &'a Args) -> Result<Self, Failure> {
+        let codec = Codec::named(args.text("encoding")).map_err(|error| Failure::new(error.to_string()))?;
+        FileText::read(path, exists, codec)
     }
 
     /// The text with LF at the end of each line, if the task follows ansible-core 2.20 or newer.
-    pub(crate) fn with_line_ends(mut self, args: &Args) -> FileText {
+    pub(crate) fn with_line_ends(mut self, args: &Args) -> Self {
         if quorate_module::newer::is_followed(args) && self.text.contains('\r') {
             self.text = self.text.replace("\r\n", "\n").replace('\r', "\n");
         }
         self
     }
 
-    pub(crate) fn of(bytes: Vec<u8>) -> FileText {
-        match String::from_utf8(bytes) {
-            Ok(text) => FileText { text, bytewise: false, charset: None },
-            Err(error) => {
-                let text = error.into_bytes().into_iter().map(char::from).collect();
-                FileText { text, bytewise: true, charset: None }
-            }
-        }
-    }
-
-    /// Converts an argument so that it can be compared with the text and inserted into it.
-    pub(crate) fn adapt(&self, argument: &str) -> String {
-        if self.bytewise { argument.bytes().map(char::from).collect() } else { argument.to_owned() }
-    }
-
-    /// Converts text back to the bytes of the file.
-    pub(crate) fn bytes(&self, text: &str) -> Vec<u8> {
-        if self.bytewise { text.chars().map(|c| c as u8).collect() } else { text.as_bytes().to_vec() }
-    }
-
-    /// Converts text to a string that can be shown in a result.
-    pub(crate) fn shown(&self, text: &str) -> String {
-        String::from_utf8_lossy(&self.bytes(text)).into_owned()
-    }
-
     /// The entry of `diff` for the new text. Both texts are empty unless the task runs in diff mode.
     pub(crate) fn diff(&self, path: &str, after: &str, ctx: &Ctx) -> Dict {
-        let shown = |side: &str| if ctx.diff { self.shown(side) } else { String::new() };
+        let shown = |side: &str| if ctx.diff { side.to_owned() } else { String::new() };
         let header = format!("{path} (content)");
         dict! {
             "before" => shown(&self.text), "after" => shown(after),
@@ -120,15 +85,7 @@ impl FileText {
         args: &Args,
         ctx: &Ctx,
     ) -> Result<Option<String>, Failure> {
-        let bytes = match self.charset {
-            None => self.bytes(after),
-            Some(charset) => charset.encode(after).ok_or_else(|| {
-                Failure::new(format!(
-                    "the new text of {path} has characters that the encoding {} does not have",
-                    args.text("encoding")
-                ))
-            })?,
-        };
+        let bytes = self.codec.encode(after).map_err(|error| Failure::new(error.in_file(path)))?;
         let backup =
             if args.bool("backup") && Path::new(path).exists() { files::backup(path)? } else { None };
         write_at(target, &bytes, args.str("validate"), &args.wanted_attributes(), ctx)?;
@@ -141,15 +98,9 @@ pub(crate) fn lines(text: &str) -> Vec<String> {
     text.split_inclusive('\n').map(str::to_owned).collect()
 }
 
-/// Replaces a file if `validate` accepts the new content. If the path is a symbolic link, its target is replaced.
-pub(crate) fn write(
-    path: &str,
-    content: &[u8],
-    validate: Option<&str>,
-    wanted: &WantedAttributes,
-    ctx: &Ctx,
-) -> Result<(), Failure> {
-    write_at(&files::real_path(path), content, validate, wanted, ctx)
+/// Replaces a file with a text. If the path is a symbolic link, its target is replaced.
+pub(crate) fn write(path: &str, text: &str, wanted: &WantedAttributes, ctx: &Ctx) -> Result<(), Failure> {
+    write_at(&files::real_path(path), &raw::encode(text), None, wanted, ctx)
 }
 
 fn write_at(

@@ -7,6 +7,7 @@ use super::edit::{self, FileText};
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, files};
+use quorate_value::encoding::Codec;
 use quorate_value::{Value, str_of};
 use std::path::Path;
 
@@ -87,8 +88,8 @@ impl Module for IniFile {
         if !exists && !ctx.check {
             edit::make_parent(path)?;
         }
-        let text = FileText::read(path, exists)?;
-        let change = Change::of(args, &text);
+        let text = FileText::read(path, exists, Codec::UTF_8)?;
+        let change = Change::of(args);
         // as Python reads text: without a byte-order mark, and with one kind of line end
         let before = text.text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
         let mut lines = edit::lines(&before);
@@ -127,10 +128,10 @@ struct Change {
 }
 
 impl Change {
-    fn of(args: &Args, text: &FileText) -> Change {
-        let adapt = |name: &str| args.str(name).map(|value| text.adapt(value));
-        let mut values: Vec<String> = args.strings("values").iter().map(|value| text.adapt(value)).collect();
-        values.extend(adapt("value"));
+    fn of(args: &Args) -> Change {
+        let given = |name: &str| args.str(name).map(str::to_owned);
+        let mut values = args.strings("values");
+        values.extend(given("value"));
         let mut unique = Vec::new();
         for value in values {
             if !unique.contains(&value) {
@@ -140,12 +141,12 @@ impl Change {
         let required_options = args.dicts("section_has_values").into_iter().map(|entry| {
             let mut values: Vec<String> = entry.list("values").iter().map(str_of).collect();
             values.extend(entry.str("value").map(str::to_owned));
-            (text.adapt(entry.text("option")), values)
+            (entry.text("option").to_owned(), values)
         });
         Change {
-            section: adapt("section").filter(|section| !section.is_empty()),
+            section: given("section").filter(|section| !section.is_empty()),
             required_options: required_options.collect(),
-            option: adapt("option"),
+            option: given("option"),
             values: unique,
             present: args.text("state") == "present",
             exclusive: args.bool("exclusive"),
@@ -352,7 +353,7 @@ mod tests {
         let checked =
             quorate_module::args::check(&SPEC, "ini_file", &all, quorate_module::args::CheckedOn::Controller);
         assert_eq!(checked.error, None);
-        let change = Change::of(&Args::new(checked.args, &SPEC), &FileText::of(Vec::new()));
+        let change = Change::of(&Args::new(checked.args, &SPEC));
         let mut lines = edit::lines(before);
         let msg = change.apply(&mut lines).unwrap();
         (lines.concat(), msg)

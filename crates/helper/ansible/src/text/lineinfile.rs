@@ -109,8 +109,8 @@ enum Edit {
 }
 
 impl Search {
-    fn of(args: &Args, text: &FileText) -> Result<Search, Failure> {
-        let compile = |pattern: &str| Regex::new(&text.adapt(pattern), RegexFlags::default());
+    fn of(args: &Args) -> Result<Search, Failure> {
+        let compile = |pattern: &str| Regex::new(pattern, RegexFlags::default());
         let insert = match (args.str("insertafter"), args.str("insertbefore")) {
             (Some("EOF") | None, None) => Insert::End,
             (Some("BOF"), _) | (_, Some("BOF")) => Insert::Begin,
@@ -119,7 +119,7 @@ impl Search {
         };
         Ok(Search {
             regexp: args.str("regexp").map(compile).transpose()?,
-            text: args.str("search_string").map(|wanted| text.adapt(wanted)),
+            text: args.str("search_string").map(str::to_owned),
             insert,
             first: args.bool("firstmatch"),
             backrefs: args.bool("backrefs"),
@@ -216,8 +216,8 @@ fn present(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
     }
     let text = FileText::read_encoded(path, exists, args)?.with_line_ends(args);
     let mut lines = edit::lines(&text.text);
-    let search = Search::of(args, &text)?;
-    let edited = edit_lines(&mut lines, &text.adapt(line), &search)?;
+    let search = Search::of(args)?;
+    let edited = edit_lines(&mut lines, line, &search)?;
     let msg = match edited {
         Edit::Nothing => "",
         Edit::Replaced => "line replaced",
@@ -235,14 +235,14 @@ fn absent(path: &str, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         return Ok(Outcome::ok().msg("file not present"));
     }
     let text = FileText::read_encoded(path, true, args)?.with_line_ends(args);
-    let search = Search::of(args, &text)?;
-    let line = args.str("line").map(|line| text.adapt(line));
+    let search = Search::of(args)?;
+    let line = args.str("line");
     let (mut remaining, mut found) = (String::new(), Vec::new());
     for current in edit::lines(&text.text) {
         let is_match = match (&search.regexp, &search.text) {
             (Some(regexp), _) => regexp.found_in(&current)?,
             (None, Some(wanted)) => current.contains(wanted.as_str()),
-            (None, None) => line.as_deref() == Some(trim_newline(&current)),
+            (None, None) => line == Some(trim_newline(&current)),
         };
         if is_match {
             found.push(current);
@@ -260,7 +260,7 @@ fn finish(
     path: &str,
     args: &Args,
     ctx: &Ctx,
-    text: &FileText,
+    text: &FileText<'_>,
     after: &str,
     changed: bool,
     msg: &str,

@@ -57,8 +57,7 @@ impl Module for ReadCsv {
             .map_err(|why| Failure::new(format!("Unable to process file: '{path}': {why}")))?;
         // Bytes that are not UTF-8 are returned unchanged.
         let text = quorate_value::raw::decode(&bytes);
-        let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
-        let mut rows = csv::rows(text, delimiter, args.bool("skipinitialspace"), args.bool("strict"))
+        let mut rows = csv::rows(&text, delimiter, args.bool("skipinitialspace"), args.bool("strict"))
             .map_err(|why| Failure::new(format!("Unable to process file: {why}")))?
             .into_iter();
         let names = if args.has("fieldnames") {

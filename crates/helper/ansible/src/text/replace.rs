@@ -51,15 +51,8 @@ impl Module for Replace {
         if !Path::new(path).exists() {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
-        // ASCII can also be replaced between bytes that cannot be decoded
-        let is_ascii = ["regexp", "replace", "after", "before"].iter().all(|name| args.text(name).is_ascii());
-        let text = match FileText::read_encoded(path, true, args) {
-            Err(_) if is_ascii => FileText::read(path, true)?,
-            read => read?,
-        };
-        let text = text.with_line_ends(args);
-        let adapt = |name: &str| args.str(name).map(|value| text.adapt(value));
-        let section_pattern = match (adapt("after"), adapt("before")) {
+        let text = FileText::read_encoded(path, true, args)?.with_line_ends(args);
+        let section_pattern = match (args.str("after"), args.str("before")) {
             (Some(after), Some(before)) => Some(format!("{after}(?P<subsection>.*?){before}")),
             (Some(after), None) => Some(format!("{after}(?P<subsection>.*)")),
             (None, Some(before)) => Some(format!("(?P<subsection>.*){before}")),
@@ -79,13 +72,10 @@ impl Module for Replace {
                 }
             }
         };
-        let regex = Regex::new(
-            &text.adapt(args.text("regexp")),
-            RegexFlags { multiline: true, ..RegexFlags::default() },
-        )?;
+        let regex = Regex::new(args.text("regexp"), RegexFlags { multiline: true, ..RegexFlags::default() })?;
         let section = &text.text[start..end];
         let (new, count) = regex
-            .substitute(&text.adapt(args.text("replace")), section)
+            .substitute(args.text("replace"), section)
             .map_err(|why| Failure::new(format!("Unable to process replace due to error: {why}")))?;
         let changed = count > 0 && new != section;
         let msg = if changed { format!("{count} replacements made") } else { String::new() };
@@ -95,8 +85,8 @@ impl Module for Replace {
             outcome.set(
                 "diff",
                 dict! {
-                    "before_header" => path, "before" => text.shown(&text.text),
-                    "after_header" => path, "after" => text.shown(&after),
+                    "before_header" => path, "before" => text.text.as_str(),
+                    "after_header" => path, "after" => after.as_str(),
                 },
             );
         }

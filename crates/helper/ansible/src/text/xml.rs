@@ -10,6 +10,7 @@ use super::edit;
 use quorate_module::args::Args;
 use quorate_module::spec::{ConstValue, Param, ParamType, RequiredIf, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome, files};
+use quorate_value::encoding::{Codec, CodecError};
 use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -97,7 +98,10 @@ impl Module for Xml {
             }
             Some(path) => decode(
                 &std::fs::read(path).map_err(|error| files::io_failure("could not read", path, &error))?,
-            ),
+            )
+            .map_err(|error| {
+                Failure::new(format!("Error while parsing document: {}", error.in_file(path)))
+            })?,
             None => args.text("xmlstring").to_owned(),
         };
         let namespaces: Vec<(String, String)> = args
@@ -161,7 +165,7 @@ impl Module for Xml {
             {
                 outcome.set("backup_file", copy);
             }
-            edit::write(path, tree.write(pretty).as_bytes(), None, &wanted, ctx)?;
+            edit::write(path, &tree.write(pretty), &wanted, ctx)?;
         }
         if wanted.apply(path, ctx, None)? {
             outcome.set_changed(true);
@@ -193,15 +197,17 @@ fn check_readable(old: &str, new: &str) -> Result<(), Failure> {
 }
 
 /// Decodes a file with the encoding that it declares, or as UTF-8 if it declares none.
-fn decode(bytes: &[u8]) -> String {
+fn decode(bytes: &[u8]) -> Result<String, CodecError> {
     let head = String::from_utf8_lossy(&bytes[..bytes.len().min(200)]);
     let named = || {
         let declaration = head.strip_prefix("<?xml")?.split("?>").next()?;
         let rest = declaration.split("encoding").nth(1)?.trim_start().strip_prefix('=')?.trim_start();
         let quote = rest.chars().next().filter(|c| matches!(c, '"' | '\''))?;
-        encoding_rs::Encoding::for_label(rest[1..].split(quote).next()?.as_bytes())
+        rest[1..].split(quote).next()
     };
-    named().unwrap_or(encoding_rs::UTF_8).decode(bytes).0.into_owned()
+    // this reader of UTF-8 follows a byte-order mark, also that of UTF-16
+    Codec::named(named().filter(|name| !name.to_lowercase().starts_with("utf")).unwrap_or("utf-8-sig"))?
+        .decode(bytes)
 }
 
 /// A task's XPath and document.

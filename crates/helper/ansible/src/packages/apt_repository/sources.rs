@@ -56,9 +56,9 @@ impl Sources {
         );
         let mut all = BTreeMap::new();
         for path in paths {
-            match std::fs::read(&path) {
-                Ok(bytes) => {
-                    all.insert(path, String::from_utf8_lossy(&bytes).lines().map(Line::parse).collect());
+            match quorate_module::files::read_text(&path) {
+                Ok(text) => {
+                    all.insert(path, text.lines().map(Line::parse).collect());
                 }
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 Err(error) => return Err(quorate_module::files::io_failure("could not read", &path, &error)),

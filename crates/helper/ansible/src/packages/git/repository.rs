@@ -330,9 +330,9 @@ impl<'a> Repository<'a> {
     fn configure_login(&self) -> CommandResult {
         let (Some(login), Some(directory)) = (&self.login, self.directory_if_any()) else { return Ok(()) };
         let path = format!("{directory}/config");
-        let text = std::fs::read_to_string(&path)
-            .map_err(|error| files::io_failure("could not read", &path, &error))?;
-        files::write(&path, login.add_to_config(&text).as_bytes(), &files::WantedAttributes::default())
+        let text =
+            files::read_text(&path).map_err(|error| files::io_failure("could not read", &path, &error))?;
+        files::write_text(&path, &login.add_to_config(&text), &files::WantedAttributes::default())
     }
 
     pub(super) fn fetch(&self, version: &str) -> CommandResult {

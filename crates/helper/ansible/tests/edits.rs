@@ -1,0 +1,187 @@
+//! One property of all modules that edit text: an edit changes its own line, and no byte of another one.
+//!
+//! The files are random, with fixed seeds. They mix ASCII, UTF-8, and bytes that are not UTF-8.
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on should stop where it stands")]
+
+use quorate_agent as _;
+use quorate_module::{NoContent, run_local};
+use quorate_protocol::Job;
+use quorate_system::process::Cancel;
+use quorate_value::{Dict, Value};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::sync::Arc;
+
+/// A task, and a file that it changes.
+struct Edit {
+    module: &'static str,
+    /// The arguments, in JSON. `DIR` is the folder of the file.
+    args: &'static str,
+    /// The name of the file.
+    file: &'static str,
+    /// A line that the task must leave alone. `~` stands for a random word, and `%` for the number of the line.
+    other: &'static str,
+    /// The lines that the task is about, before and after it.
+    own: (&'static str, &'static str),
+}
+
+const fn edit(
+    module: &'static str,
+    args: &'static str,
+    other: &'static str,
+    own: (&'static str, &'static str),
+) -> Edit {
+    Edit { module, args, file: "f", other, own }
+}
+
+#[rustfmt::skip] // read in rows
+const EDITS: &[Edit] = &[
+    edit("replace", r#"{"path": "DIR/f", "regexp": "^city=Orl.ans", "replace": "city=Zürich"}"#, "a=~", ("city=Orléans", "city=Zürich")),
+    edit("replace", r#"{"path": "DIR/f", "regexp": "^city=\\w+", "replace": "city=Bern"}"#, "a=~\r", ("city=Orléans", "city=Bern")),
+    edit("replace", r#"{"path": "DIR/f", "regexp": "^city=A", "replace": "city=B", "encoding": "cp1253"}"#, "a=~", ("city=A", "city=B")),
+    edit("lineinfile", r#"{"path": "DIR/f", "regexp": "^city=Orl[éè]ans", "line": "city=Zürich"}"#, "a=~\r", ("city=Orléans", "city=Zürich")),
+    edit("lineinfile", r#"{"path": "DIR/f", "regexp": "^city=", "line": "city=B", "encoding": "latin-1"}"#, "a=~", ("city=A", "city=B")),
+    edit("blockinfile", r##"{"path": "DIR/f", "marker": "# {mark} é", "block": "Zürich"}"##, "a=~\r", ("# BEGIN é\nBern\n# END é", "# BEGIN é\nZürich\n# END é")),
+    edit("ini_file", r#"{"path": "DIR/f", "section": "é", "option": "city", "value": "Zürich"}"#, "a% = ~", ("[é]\ncity = Bern", "[é]\ncity = Zürich")),
+    edit("cron", r#"{"cron_file": "DIR/f", "user": "root", "name": "é", "job": "/new"}"#, "0 3 * * * root /srv/~", ("#Ansible: é\n* * * * * root /old", "#Ansible: é\n* * * * * root /new")),
+    edit("cron", r#"{"name": "é", "job": "/new"}"#, "0 3 * * * /srv/~", ("#Ansible: é\n* * * * * /old", "#Ansible: é\n* * * * * /new")),
+    edit("cronvar", r#"{"cron_file": "DIR/f", "user": "root", "name": "CITY", "value": "Zürich"}"#, "0 3 * * * root /srv/~", ("CITY=Bern", "CITY=Zürich")),
+    edit("sysctl", r#"{"sysctl_file": "DIR/f", "name": "a.b", "value": "2", "reload": false}"#, "# ~", ("a.b=1", "a.b=2")),
+    edit("pam_limits", r#"{"dest": "DIR/f", "domain": "a", "limit_type": "soft", "limit_item": "nofile", "value": "2"}"#, "# ~", ("a\tsoft\tnofile\t1", "a\tsoft\tnofile\t2")),
+    edit("htpasswd", r#"{"path": "DIR/f", "name": "jörg", "state": "absent"}"#, "u~:x", ("jörg:x", "")),
+    edit("known_hosts", r#"{"path": "DIR/f", "name": "h", "state": "absent"}"#, "other% ssh-ed25519 AAAA ~", ("h ssh-ed25519 AAAA", "")),
+    edit("authorized_key", r#"{"path": "DIR/f", "user": "root", "manage_dir": false, "key": "ssh-ed25519 AAAA", "state": "absent"}"#, "ssh-ed25519 BBB% ~", ("ssh-ed25519 AAAA jörg", "")),
+    edit("kernel_blacklist", r#"{"blacklist_file": "DIR/f", "name": "m", "state": "absent"}"#, "# ~", ("blacklist m", "")),
+    edit("mount", r#"{"fstab": "DIR/f", "path": "/no/such", "state": "absent_from_fstab"}"#, "/dev/a /srv/~ ext4 defaults 0 0", ("/dev/b /no/such ext4 defaults 0 0", "")),
+    edit("ssh_config", r#"{"ssh_config_file": "DIR/f", "host": "h", "port": "2"}"#, "Host o%\n    User ~", ("Host h\n    Port 1", "Host h\n    port 2")),
+    edit("interfaces_file", r#"{"dest": "DIR/f", "iface": "e", "option": "mtu", "value": "2"}"#, "# ~", ("iface e inet manual\n    mtu 1", "iface e inet manual\n    mtu 2")),
+    edit("pamd", r#"{"path": "DIR", "name": "f", "type": "auth", "control": "required", "module_path": "a.so", "state": "absent"}"#, "# ~", ("auth required a.so", "")),
+    Edit { file: "f.repo", ..edit("yum_repository", r#"{"reposdir": "DIR", "file": "f", "name": "r", "state": "absent"}"#, "[o%]\nname = ~\n", ("[r]\nname = é\n", "")) },
+];
+
+/// The parts of words: Latin-1, the first bytes of longer characters, and characters that Quorate uses for such bytes.
+const PARTS: &[&[u8]] = &[
+    b"a",
+    b"\xfc",
+    b"\xe9",
+    b"\x80",
+    b"\xff\xfe",
+    b"\xe2\x82",
+    b"\xf4\x8f",
+    b"\xaa",
+    "é".as_bytes(),
+    "€".as_bytes(),
+    "👍".as_bytes(),
+    "\u{10ffe9}".as_bytes(),
+    "\u{fffd}".as_bytes(),
+    "\u{feff}".as_bytes(),
+];
+
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, limit: usize) -> usize {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.0 >> 33) as usize % limit
+    }
+
+    fn line(&mut self, pattern: &str, number: usize) -> Vec<u8> {
+        let pattern = pattern.replace('%', &number.to_string());
+        let (before, after) = pattern.split_once('~').unwrap();
+        let mut line = format!("{before}x").into_bytes();
+        for _ in 0..=self.below(4) {
+            line.extend(PARTS[self.below(PARTS.len())]);
+        }
+        line.extend(format!("x{after}\n").bytes());
+        line
+    }
+}
+
+/// Runs a module. Its programs `crontab` and `sysctl` are stand-ins that only read and write the file `f`.
+fn run(module: &str, args: &str, folder: &Path) -> Dict {
+    let place = folder.to_str().unwrap();
+    let args = quorate_value::from_json_str(&args.replace("DIR", place)).unwrap().as_dict().unwrap().clone();
+    let environment = vec![("PATH".to_owned(), format!("{place}:/usr/bin:/bin"))];
+    let job = Job { module: module.into(), args, environment, ..Job::default() };
+    run_local(&job, Arc::new(NoContent), &Cancel::default()).unwrap()
+}
+
+fn folder_with_programs() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let crontab = r#"if [ "$1" = -l ]; then cat "${0%/*}/f"; else cat >"${0%/*}/f"; fi"#;
+    for (name, script) in [("crontab", crontab), ("sysctl", "exit 1")] {
+        let path = folder.path().join(name);
+        std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    folder
+}
+
+fn is_set(result: &Dict, key: &str) -> bool {
+    result.get(key).is_some_and(Value::is_truthy)
+}
+
+#[test]
+fn an_edit_changes_only_its_own_lines() {
+    let folder = folder_with_programs();
+    let mut wrong = Vec::new();
+    for edit in EDITS {
+        let path = folder.path().join(edit.file);
+        wrong.extend((0..20).find_map(|seed| {
+            let mut random = Random(seed);
+            let others: Vec<Vec<u8>> =
+                (0..=random.below(4)).map(|number| random.line(edit.other, number)).collect();
+            let (above, below) = others.split_at(random.below(others.len() + 1));
+            let file = |own: &str| {
+                let own = if own.is_empty() { String::new() } else { format!("{own}\n") };
+                [above.concat(), own.into_bytes(), below.concat()].concat()
+            };
+            std::fs::write(&path, file(edit.own.0)).unwrap();
+            let results = [(); 2].map(|()| run(edit.module, edit.args, folder.path()));
+            let outcomes =
+                results.each_ref().map(|result| (is_set(result, "failed"), is_set(result, "changed")));
+            let written = std::fs::read(&path).unwrap();
+            // `pamd` notes the time of its edit, as it does under ansible-core
+            let lines = written
+                .split_inclusive(|byte| *byte == b'\n')
+                .filter(|line| !line.starts_with(b"# Updated by Ansible"));
+            let (found, expected) = (lines.collect::<Vec<_>>().concat(), file(edit.own.1));
+            (found != expected || outcomes != [(false, true), (false, false)]).then(|| {
+                let (found, expected) = (found.escape_ascii(), expected.escape_ascii());
+                format!(
+                    "{} {}, seed {seed}:\n  {found}, not\n  {expected}\n  {results:?}",
+                    edit.module, edit.args
+                )
+            })
+        }));
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// XML with such a byte is no document, so it cannot be edited.
+#[test]
+fn xml_refuses_a_foreign_byte_with_its_line() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("f");
+    let args = r#"{"path": "DIR/f", "xpath": "/a/c", "value": "2"}"#;
+    let document = b"<a>\n<b>K\xf6ln</b><c>1</c></a>";
+    std::fs::write(&path, document).unwrap();
+    let result = run("xml", args, folder.path());
+    let message = result.get("msg").and_then(Value::as_str).unwrap();
+    assert!(
+        is_set(&result, "failed") && message.contains("/f:2: ") && message.contains("0xf6"),
+        "{result:?}"
+    );
+    assert_eq!(std::fs::read(&path).unwrap(), document);
+    std::fs::write(&path, [b"<?xml version='1.0' encoding='ISO-8859-1'?>", &document[..]].concat()).unwrap();
+    run("xml", args, folder.path());
+    assert!(std::fs::read_to_string(&path).unwrap().contains("<b>Köln</b><c>2</c>"));
+}
+
+#[test]
+fn each_module_that_edits_a_file_is_tested() {
+    for module in quorate_ansible::MODULES.iter().filter(|module| module.edits_a_file()) {
+        let name = module.spec().name;
+        assert!(name == "xml" || EDITS.iter().any(|edit| edit.module == name), "{name} has no row in EDITS");
+    }
+}
