@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    quorate::main(quorate_commit::commit!())
+    quorate_report::delivery::exit_status(quorate::main(quorate_commit::commit!()))
 }

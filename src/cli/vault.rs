@@ -715,9 +715,8 @@ fn write(name: &str, bytes: &[u8], keep: KeptAttributes) -> Result<(), CommandEr
         CommandError::start(format!("cannot {what} {name}: {}", super::errno(error, None)))
     };
     if name == "-" {
-        let mut stdout = std::io::stdout().lock();
-        let written = stdout.write_all(bytes).and_then(|()| stdout.flush());
-        return written.map_err(|e| failed("write", &e));
+        display::out_bytes(bytes);
+        return Ok(());
     }
     let path = std::fs::canonicalize(name).unwrap_or_else(|_| absolute(Path::new(name)));
     let dir = path.parent().unwrap_or(Path::new("/"));
@@ -865,22 +864,23 @@ async fn run_editor(
     Ok(Some(signal.as_raw()))
 }
 
-/// Prints a text, in a pager if standard output is a terminal.
+/// Shows a text in a pager. If standard output is no terminal, it gets the bytes as they are.
 fn page(text: &[u8]) {
-    if std::io::stdout().is_terminal() {
-        let pager =
-            quorate_playbook::environment("PAGER").filter(|p| !p.is_empty()).unwrap_or_else(|| "less".into());
-        let child = std::process::Command::new("sh")
-            .args(["-c", &pager])
-            .env("LESS", quorate_playbook::environment("LESS").unwrap_or_else(|| "FRSX".into()))
-            .stdin(std::process::Stdio::piped())
-            .spawn();
-        if let Ok(mut child) = child {
-            // a pager that was closed early is not an error
-            child.stdin.take().map(|mut pipe| pipe.write_all(text));
-            if child.wait().is_ok_and(|status| status.code() != Some(127)) {
-                return;
-            }
+    if !std::io::stdout().is_terminal() {
+        return display::out_bytes(text);
+    }
+    let pager =
+        quorate_playbook::environment("PAGER").filter(|p| !p.is_empty()).unwrap_or_else(|| "less".into());
+    let child = std::process::Command::new("sh")
+        .args(["-c", &pager])
+        .env("LESS", quorate_playbook::environment("LESS").unwrap_or_else(|| "FRSX".into()))
+        .stdin(std::process::Stdio::piped())
+        .spawn();
+    if let Ok(mut child) = child {
+        // a pager that was closed early is not an error
+        child.stdin.take().map(|mut pipe| pipe.write_all(text));
+        if child.wait().is_ok_and(|status| status.code() != Some(127)) {
+            return;
         }
     }
     display::out(String::from_utf8_lossy(text).trim_end_matches('\n'));

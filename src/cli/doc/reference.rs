@@ -173,6 +173,10 @@ fn errors_page() -> String {
         (7, "the plan, or the run to resume, is out of date"),
         (8, "failed, and rolled back (`rollback_after`)"),
         (
+            quorate_report::delivery::NOT_DELIVERED,
+            "done, but the output, the log, the events or the file of a callback could not be written; a closed pipe does not count",
+        ),
+        (
             10,
             "changes are pending (`plan --exit-code`), or `quorate restore` and `quorate recover` wait for your confirmation",
         ),
@@ -181,7 +185,7 @@ fn errors_page() -> String {
     ] {
         let _ = writeln!(out, "| {status} | {what} |");
     }
-    out.push_str("\nA command that is called by its Ansible name returns Ansible's statuses: 2 for a failed task, 4 for an unreachable host (2 if\n`any_errors_fatal` ended the play).\n");
+    out.push_str("\nA command that is called by its Ansible name returns Ansible's statuses: 2 for a failed task, 4 for an unreachable host (2 if\n`any_errors_fatal` ended the play). It also returns 9 for output that could not be written.\n");
     out
 }
 

@@ -101,7 +101,7 @@ pub const CODES: &[Code] = &[
     ("E0412", "A file on the controller does not exist.", "Check its path: the role's folders are searched first, then the playbook's folder. For a file on the host, use `remote_src: true`."),
     ("E0413", "The task's `failed_when` is true.", "Compare the result that is shown with the condition in the task."),
     ("E0414", "The task exceeded its `timeout`.", "Find out what it waits for on the host, or raise `timeout`."),
-    ("E0415", "The disk of the host is full.", "Find the full disk on the host (df -h; df -i), free some space, then run the same command again."),
+    ("E0415", "A disk is full.", "Find the full disk on the machine that the message names (df -h; df -i), free some space, then run the same command again."),
     ("E0416", "The task's user does not have permission.", "Run the task as root (`become: true`, or -b). If it already runs as root, check for a read-only file system or an immutable file."),
     ("E0417", "Another program uses the address or port.", "Find it on the host: ss -ltnp"),
     ("E0418", "A systemd unit did not reach the requested state.", "Read its log on the host: journalctl -u UNIT"),

@@ -337,6 +337,7 @@ impl EventSink for Tree {
         };
         let text = style.write(&Value::dict(result));
         let written = super::file::write(&self.dir.join(name), &crate::secrets::scrub(&text));
+        super::delivery::note("a file of the callback `tree`", &written);
         if let Err(error) = written {
             display::warning(&format!("Unable to write to {}'s file: {error}", outcome.host));
         }
@@ -468,6 +469,7 @@ impl Junit {
         let now = jiff::Timestamp::now();
         let name = format!("{}-{}.{:06}.xml", self.playbook, now.as_second(), now.subsec_microsecond());
         let written = super::file::write(&self.dir.join(name), &crate::secrets::scrub(&text));
+        super::delivery::note("the file of the callback `junit`", &written);
         if let Err(error) = written {
             display::warning(&format!("cannot write the JUnit report to {}: {error}", self.dir.display()));
         }

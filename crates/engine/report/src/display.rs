@@ -1,6 +1,7 @@
 //! Writes to standard output and standard error, which no other part of Quorate does. Also finds the size of the
 //! terminal, and whether to use colours.
 
+use crate::delivery;
 use std::collections::HashSet;
 use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -196,7 +197,7 @@ fn print_above_region(print: impl FnOnce()) {
     }
 }
 
-/// Writes one or more lines to standard output, with secrets masked. A closed pipe is not an error.
+/// Writes one or more lines to standard output, with secrets masked. [`delivery`] reports a failed write.
 pub fn out(text: &str) {
     let text = &*displayable(&crate::secrets::scrub(text)).into_owned();
     line(text);
@@ -218,16 +219,21 @@ pub(crate) fn event_out(text: &str) {
 
 /// Writes a control sequence for a program that reads standard output. It is neither masked nor logged.
 pub(crate) fn control(sequence: &str) {
+    out_bytes(sequence.as_bytes());
+}
+
+/// Writes the content of a file that the user has asked for to standard output. It is not masked, escaped or logged.
+pub fn out_bytes(bytes: &[u8]) {
     print_above_region(|| {
         let mut stdout = std::io::stdout().lock();
-        write!(stdout, "{sequence}").and_then(|()| stdout.flush()).ok();
+        delivery::note("standard output", &stdout.write_all(bytes).and_then(|()| stdout.flush()));
     });
 }
 
 fn line(text: &str) {
     print_above_region(|| {
         let mut stdout = std::io::stdout().lock();
-        writeln!(stdout, "{text}").and_then(|()| stdout.flush()).ok();
+        delivery::note("standard output", &writeln!(stdout, "{text}").and_then(|()| stdout.flush()));
     });
 }
 
@@ -367,7 +373,7 @@ fn err_masked(text: &str) {
     let text = &*displayable(text).into_owned();
     print_above_region(|| {
         let mut stderr = std::io::stderr().lock();
-        writeln!(stderr, "{text}").ok();
+        delivery::note("standard error", &writeln!(stderr, "{text}"));
     });
     log(text);
 }
@@ -414,7 +420,9 @@ pub fn log(text: &str) {
         quorate_system::clock::format(now, "%Y-%m-%d %H:%M:%S"),
         std::process::id(),
     );
-    writeln!(file.lock().expect("no panic while printing"), "{}", format_log_record(&head, text)).ok();
+    let written =
+        writeln!(file.lock().expect("no panic while printing"), "{}", format_log_record(&head, text));
+    delivery::note("the file of `log_path`", &written);
 }
 
 /// Formats a message as a log record. A line in it that looks like the start of a record gets the message's own header,

@@ -8,6 +8,7 @@
 mod ansible;
 pub mod ask;
 pub mod callbacks;
+pub mod delivery;
 pub mod diff;
 pub mod display;
 pub mod file;

@@ -330,9 +330,11 @@ impl Recorder {
 
     fn write_event(&mut self, value: serde_json::Value) {
         if let Some(file) = &mut self.lines {
-            // a full disk must not end the run
             let value = value.to_string();
-            if writeln!(file, "{}", crate::secrets::scrub_own(&value)).is_err() {
+            let written = writeln!(file, "{}", crate::secrets::scrub_own(&value));
+            crate::delivery::note("the file of --events", &written);
+            // later events would hide the gap
+            if written.is_err() {
                 self.lines = None;
             }
         }

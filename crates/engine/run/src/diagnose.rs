@@ -6,6 +6,7 @@
 //! **Invariant:** this changes only the output. No result and no exit status depends on it.
 
 use super::FailureCause;
+use quorate_connect::{ConnectionKind, Target};
 use quorate_module::FailureKind;
 use quorate_playbook::playbook::span_of;
 use quorate_playbook::program::Step;
@@ -74,6 +75,20 @@ pub(super) fn chain(scope: &TaskScope, step: &Step, failure: &FailureDetails) ->
         chain.help = chain.help.or(help).or_else(remedy);
     }
     Some(Arc::new(chain))
+}
+
+/// The advice if a task has failed for a full disk. That is on the machine where the task ran, which need not be its host.
+pub(super) fn full_disk(result: &Dict, target: &Target, delegate: Option<&str>) -> Option<String> {
+    if !result.get("failed").is_some_and(Value::is_truthy)
+        || FailureKind::of(result)? != FailureKind::DiskFull
+    {
+        return None;
+    }
+    let machine =
+        if target.kind == ConnectionKind::Local { "the controller" } else { delegate.unwrap_or("the host") };
+    Some(format!(
+        "find the full disk on {machine} (df -h; df -i), free some space, then run the same command again"
+    ))
 }
 
 /// Whether the message of a failure may contain values: arguments, or output of the host.

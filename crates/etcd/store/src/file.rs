@@ -230,7 +230,7 @@ impl Writer {
             / if format.compress { 4 } else { 1 };
         if let Some(free) = free_bytes(folder_of(path)).filter(|free| *free < needed) {
             return Err(io::Error::other(format!(
-                "it needs {needed} bytes, but only {free} bytes are free there"
+                "it needs {needed} bytes, but only {free} bytes are free there on the controller"
             )));
         }
         let part = with_suffix(path, ".part");

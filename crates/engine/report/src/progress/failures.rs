@@ -34,6 +34,8 @@ struct Group {
     hosts: IndexSet<Arc<str>>,
     /// Whether the failure is about the cluster, and not about the host that reports it.
     of_cluster: bool,
+    /// Whether the task ran on the controller for its hosts.
+    on_controller: bool,
 }
 
 /// A message without the name of its host, and without the IDs of processes there.
@@ -81,6 +83,7 @@ impl Failures {
             }
         };
         let of_cluster = module(step) == "etcd_plan";
+        let on_controller = !is_check && outcome.delegate.as_deref() == Some("localhost");
         let own = general(&text, &outcome.host);
         let is_alike = |group: &&Group| self.has_one_refusal && general(&group.text, &group.hosts[0]) == own;
         let key = key.unwrap_or_else(|| {
@@ -88,7 +91,7 @@ impl Failures {
         });
         let group = self.groups.entry(key);
         group
-            .or_insert(Group { text, hosts: IndexSet::new(), of_cluster })
+            .or_insert(Group { text, hosts: IndexSet::new(), of_cluster, on_controller })
             .hosts
             .insert(outcome.host.clone());
     }
@@ -105,6 +108,9 @@ impl Failures {
             match &hosts[..] {
                 [] => None,
                 _ if group.of_cluster => Some(text),
+                _ if group.on_controller => {
+                    Some(format!("{text}\n  on the controller, for {}", join_hosts(&hosts, COLUMNS, "...")))
+                }
                 [host] if names(&text, host) => Some(text),
                 _ => Some(format!("{text}\n  on {}", join_hosts(&hosts, COLUMNS, "..."))),
             }

@@ -130,6 +130,16 @@ fn new_files_are_folded_and_changed_ones_are_not() {
 }
 
 #[test]
+fn failure_on_the_controller_is_not_put_on_a_host() {
+    let mut scene = Scene::default();
+    let mut full = failed("h1", "E0415", dict! {"msg" => "no room"});
+    full.delegate = Some("localhost".into());
+    scene.task("copy", "Write", vec![full]);
+    let text = "error[E0415]: no room\n  help: quorate help E0415\n  in the task: Write\n  on the controller, for h1";
+    assert_eq!(scene.end(&Recap::default()), [Line::Error(text.into())]);
+}
+
+#[test]
 fn failures_are_sentences_and_rescued_ones_are_dropped() {
     let mut scene = Scene::default();
     let check = || dict! {"msg" => "etcd_seq is missing", "assertion" => "etcd_seq is defined"};

@@ -725,8 +725,9 @@ pub async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     let temporary = tempfile::Builder::new().prefix(".quorate-").tempfile_in(parent).map_err(|e| {
         TaskFailure::action(format!("cannot write to {}: {}", parent.display(), plain_io(&e)))
     })?;
-    let write_failed =
-        |e: std::io::Error| TaskFailure::action(format!("cannot write {shown}: {}", plain_io(&e)));
+    let write_failed = |e: std::io::Error| {
+        TaskFailure::action(format!("cannot write {shown} on the controller: {}", plain_io(&e)))
+    };
     let size = stat.get("size").and_then(Value::as_int).and_then(|size| u64::try_from(size).ok());
     let mut file = IncomingFile::new(temporary.reopen().map_err(write_failed)?, size.unwrap_or(0), parent)
         .map_err(|error| write_failed(std::io::Error::other(error)))?;

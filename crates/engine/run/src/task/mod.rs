@@ -590,7 +590,9 @@ impl TaskExecution<'_> {
                 attempt
             }
         };
-        Ok(self.judged(scope, Attempt { delegate, ..attempt }).await)
+        let help =
+            attempt.help.or_else(|| diagnose::full_disk(&attempt.result, &target, delegate.as_deref()));
+        Ok(self.judged(scope, Attempt { delegate, help, ..attempt }).await)
     }
 
     /// Whether the task runs in check mode, and in diff mode. Fails if any keyword for a boolean has another value.
