@@ -104,7 +104,7 @@ pub fn unit_state(service: &Service) -> UnitState {
 }
 
 fn traced(patroni: &Patroni, config: &Sources, section: &str, service: &Service) -> TracedClient {
-    let etcd = |name| config.text(&format!("{section}.{name}"));
+    let etcd = |name| config.of_etcd(section, name);
     let scheme = if patroni.has_tls { "https" } else { "http" };
     // Patroni trims only the entries of `hosts`.
     let untrimmed = etcd("host").filter(|host| host.starts_with(' '));
@@ -274,7 +274,7 @@ impl Instance {
         let text = found.texts.first().filter(|_| found.is_file).map_or("", |text| text);
         let (service, postgres) = (&found.service.clone().unwrap_or_default(), &found.postgres);
         let (api, section) = config.section()?;
-        let etcd = |name| config.text(&format!("{section}.{name}"));
+        let etcd = |name| config.of_etcd(section, name);
         let superuser = |name| config.text(&format!("postgresql.authentication.superuser.{name}"));
         // a file of the v2 API counts in any case, since it makes an upgrade unsafe
         let scope = config.text("scope").or_else(|| (api == Api::V2).then(String::new))?;

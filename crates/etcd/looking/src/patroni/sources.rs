@@ -1,7 +1,7 @@
 //! The configuration that a Patroni runs with: its files in their order, and its environment, which overrides them.
 
 use quorate_planner::clients::Api;
-use quorate_planner::clients::endpoints::pair;
+use quorate_planner::clients::endpoints::{pair, split_login};
 use quorate_value::{FileId, Value, str_of};
 use zeroize::Zeroizing;
 
@@ -61,8 +61,23 @@ impl Sources {
         paths.find_map(|path| self.text(&path).map(|text| (path, text)))
     }
 
+    /// A setting for etcd. A login in `url` or `proxy` overrides `username` and `password`.
+    pub(super) fn of_etcd(&self, section: &str, name: &str) -> Option<String> {
+        let url = self.members(section).filter(|(path, _)| path.ends_with("url") || path.ends_with("proxy"));
+        let url = Zeroizing::new(url.unwrap_or_default().1);
+        match (name, split_login(&url).1) {
+            ("username", Some(login)) => login.split(':').next().map(str::to_owned),
+            ("password", Some(login)) => login.split_once(':').map(|(_, password)| password.to_owned()),
+            _ => self.text(&format!("{section}.{name}")),
+        }
+    }
+
     pub(super) fn endpoints(&self, section: &str) -> Vec<String> {
-        let text = self.members(section).unwrap_or_default().1;
+        let (path, mut text) = self.members(section).unwrap_or_default();
+        // the password in a single URL may have a comma
+        if !path.ends_with("hosts") {
+            text = split_login(&text).0;
+        }
         // a variable may have a list in YAML's flow style
         let list = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(&text);
         let port = self.text(&format!("{section}.port"));
@@ -87,6 +102,20 @@ impl Sources {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn login_in_a_url_is_no_part_of_the_endpoint() {
+        for (file, user, password) in [
+            ("etcd3: {url: 'http://App:p@S,s:1@b:1/', username: other, password: x}", "App", Some("p@S,s:1")),
+            ("etcd3: {proxy: 'https://App@b:1'}", "App", None),
+            ("etcd3: {hosts: ['http://no:use@b:1'], username: App, password: x}", "App", Some("x")),
+        ] {
+            let sources = Sources::parse(&[file], String::new()).unwrap();
+            assert_eq!(sources.endpoints("etcd3"), ["b:1"], "{file}");
+            assert_eq!(sources.of_etcd("etcd3", "username").as_deref(), Some(user), "{file}");
+            assert_eq!(sources.of_etcd("etcd3", "password").as_deref(), password, "{file}");
+        }
+    }
 
     #[test]
     fn members_are_found_in_each_form() {

@@ -3,6 +3,7 @@
 use super::host::{Instance, pairs, prefix, unit_state};
 use quorate_host::clients::{self as reported, PostgresClients, Secret};
 use quorate_planner::clients::credentials::Credentials;
+use quorate_planner::clients::endpoints::split_login;
 use quorate_planner::clients::{Api, VipManager, configuration, release};
 use quorate_value::{FileId, Value, str_of};
 use zeroize::Zeroizing;
@@ -90,7 +91,11 @@ pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &
     let password = settings.text(&["etcd-password", "etcd_password"]).map(Zeroizing::new);
     let release = release(&found.release);
     let request = reported::ClientRequest {
-        urls: urls.split([' ', ',']).filter(|url| uses_etcd && !url.is_empty()).map(str::to_owned).collect(),
+        urls: urls
+            .split([' ', ','])
+            .filter(|url| uses_etcd && !url.is_empty())
+            .map(|url| split_login(url).0)
+            .collect(),
         key: key.clone(),
         ca: settings.text(&["etcd-ca-file"]),
         certificate: settings.text(&["etcd-cert-file"]),

@@ -85,7 +85,7 @@ pub(super) fn endpoints(patterns: &[String]) -> Vec<NamedEndpoint> {
     all
 }
 
-/// Each name or address in a line that a colon and digits follow, with these.
+/// Each name or address in a line that a colon and digits follow, with these. The login in a URL is none.
 fn with_ports(line: &str) -> impl Iterator<Item = &str> {
     let mut from = 0;
     line.match_indices(':').filter_map(move |(colon, _)| {
@@ -99,7 +99,8 @@ fn with_ports(line: &str) -> impl Iterator<Item = &str> {
         };
         let is_in_brackets = before.rfind('[') > before.rfind(']')
             && after.trim_start_matches(|c: char| c.is_ascii_hexdigit() || c == ':').starts_with("]:");
-        (digits > 0 && rest.len() < before.len() && !is_in_brackets).then(|| {
+        let is_login = after.split(|c: char| c.is_whitespace() || "/\"'".contains(c)).next()?.contains('@');
+        (digits > 0 && rest.len() < before.len() && !is_in_brackets && !is_login).then(|| {
             let start = std::mem::replace(&mut from, colon + 1 + digits) + rest.len();
             &line[start..from]
         })
@@ -183,7 +184,7 @@ mod tests {
     #[test]
     fn endpoints_are_found_outside_of_comments() {
         let dir = tempfile::tempdir().unwrap();
-        let text = "# old: 10.0.0.9:2379\nhosts: a.example:2379,[fe80::1:2]:2379\nurls: [https://b:1/, c:2] :3 é:4\n";
+        let text = "# old: 10.0.0.9:2379\nhosts: a.example:2379,[fe80::1:2]:2379\nurls: [https://app:4711x@b:1/, c:2] :3 é:4\n";
         std::fs::write(dir.path().join("a client.yml"), text).unwrap();
         let found = endpoints(&[format!("{}/*.yml", dir.path().display())]);
         let found: Vec<(u64, &str)> = found.iter().map(|it| (it.line, it.endpoint.as_str())).collect();

@@ -12,9 +12,18 @@ use super::Fault;
 /// Hosts that mean the machine of the file.
 const LOCAL: [&str; 5] = ["127.0.0.1", "localhost", "0.0.0.0", "[::1]", "[::]"];
 
-/// `host:port` of a URL, or of a host with or without a port.
+/// Splits the login off a URL: returns the URL without it, and `USER` or `USER:PASSWORD`.
+pub fn split_login(url: &str) -> (String, Option<&str>) {
+    let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + 3));
+    match rest.rsplit_once('@') {
+        Some((login, place)) => (format!("{scheme}{place}"), Some(login)),
+        None => (url.to_owned(), None),
+    }
+}
+
+/// `host:port` of a URL, or of a host with or without a port. It has no login, so it may be shown.
 pub fn pair(text: &str) -> String {
-    let text = text.trim().to_ascii_lowercase();
+    let text = split_login(text.trim()).0.to_ascii_lowercase();
     let rest = text.split_once("://").map_or(text.as_str(), |(_, rest)| rest).trim_end_matches('/');
     if rest.contains(':') && !rest.ends_with(']') { rest.to_owned() } else { format!("{rest}:2379") }
 }
