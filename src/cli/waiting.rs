@@ -21,6 +21,10 @@ pub(crate) async fn on_hosts<T>(
         return result;
     }
 
+    // it waits for the user, who is typing an answer
+    if display::is_asking() {
+        return work.await;
+    }
     let is_silent =
         |host: &&String| runtime_of(context, host).has_host() && context.run.pool.running(host).is_none();
     let silent: Vec<&str> = hosts.iter().filter(is_silent).map(String::as_str).collect();

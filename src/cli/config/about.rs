@@ -102,7 +102,7 @@ pub(super) const ABOUT: &[(&str, SettingEffect, &str)] = &[
     ("ENABLE_TASK_DEBUGGER", Works, "Start the debugger if a task fails."),
     ("ERROR_ON_MISSING_HANDLER", Works, "Fail if a task notifies a handler that does not exist."),
     ("GALAXY_SERVER_LIST", Works, "Galaxy servers; each has a section `galaxy_server.NAME`."),
-    ("HOST_KEY_CHECKING", Works, "Refuse hosts with an unknown key. If not set, new keys are accepted and changed keys refused."),
+    ("HOST_KEY_CHECKING", Works, "Check the keys of hosts as ssh does. A new key needs consent on a terminal."),
     ("HOST_PATTERN_MISMATCH", Works, "Treat a host pattern without a match as a warning (warning), an error (error), or ignore it (ignore)."),
     ("INJECT_FACTS_AS_VARS", Works, "Also set facts as `ansible_*` variables."),
     ("INTERPRETER_PYTHON", Works, "Python on the hosts, for modules in Python, `pip` and the facts about Python."),

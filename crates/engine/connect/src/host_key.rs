@@ -1,9 +1,11 @@
-//! The advice after `ssh` has refused a host's key.
+//! What the user's `ssh` settings say about a host's key, and the advice after `ssh` has refused one.
 //!
-//! In: the target. Out: a command for the user.
+//! In: the target. Out: a command for the user. `question` asks the user about hosts that are new.
 //!
 //! **Invariant:** the advice has no text from the other side, which has not proved yet that it is the host. It is made of
 //! the inventory and the user's own `ssh` settings.
+
+pub(super) mod question;
 
 use super::Target;
 use super::native::KnownHosts;
@@ -11,6 +13,52 @@ use quorate_system::shlex;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
+
+/// The settings of `ssh` for a host, as `ssh -G` prints them without a connection.
+pub(super) struct SshSettings(String);
+
+impl SshSettings {
+    pub(super) async fn of(target: &Target) -> Option<Self> {
+        let mut command = tokio::process::Command::new(target.ssh_executable.as_deref().unwrap_or("ssh"));
+        command.arg("-G").args(&target.ssh_args).args(super::ssh::destination(target));
+        command.stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+        let output = tokio::time::timeout(Duration::from_secs(5), command.output()).await.ok()?.ok()?;
+        output.status.success().then(|| SshSettings(String::from_utf8_lossy(&output.stdout).into_owned()))
+    }
+
+    fn get(&self, name: &str) -> Option<&str> {
+        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).map(str::trim)
+    }
+
+    /// Whether `ssh` would ask the user about an unknown key.
+    pub(super) fn asks(&self) -> bool {
+        self.get("stricthostkeychecking") == Some("ask")
+    }
+
+    /// The host's name in `known_hosts`.
+    fn name(&self, target: &Target) -> String {
+        let port = self.get("port").and_then(|port| port.parse().ok()).unwrap_or(22);
+        match self.get("hostkeyalias") {
+            Some(alias) => alias.to_owned(),
+            None => known_name(self.get("hostname").unwrap_or(&target.address), port),
+        }
+    }
+
+    /// The files of a setting. `ssh` does not quote them, so a space separates two only before the start of a path.
+    fn files(&self, setting: &str) -> Vec<String> {
+        let list = self.get(setting).filter(|list| *list != "none").unwrap_or_default();
+        let list = list.replace(" /", "\n/").replace(" ~/", "\n~/");
+        list.lines().map(super::ssh_config::expand_home).collect()
+    }
+
+    /// The first file with a line that applies to the host.
+    fn file_with_key(&self, target: &Target) -> Option<String> {
+        let name = self.name(target).to_ascii_lowercase();
+        let mut files =
+            ["userknownhostsfile", "globalknownhostsfile"].into_iter().flat_map(|it| self.files(it));
+        files.find(|file| KnownHosts::read(Path::new(file)).may_have(&name))
+    }
+}
 
 /// Where the key of a host is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,38 +75,17 @@ impl KnownKey {
         KnownKey { name: known_name(&target.address, target.port.unwrap_or(22)), file: None }
     }
 
-    /// Determines the place by the user's settings, which `ssh -G` prints without a connection.
+    /// Determines the place by the user's settings.
     pub(super) async fn find(target: &Target) -> Self {
-        let mut command = tokio::process::Command::new(target.ssh_executable.as_deref().unwrap_or("ssh"));
-        command.arg("-G").args(&target.ssh_args);
-        if let Some(port) = target.port {
-            command.args(["-p", &port.to_string()]);
-        }
-        command.arg("--").arg(&target.address);
-        command.stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-        match tokio::time::timeout(Duration::from_secs(5), command.output()).await {
-            Ok(Ok(output)) if output.status.success() => {
-                Self::in_settings(&String::from_utf8_lossy(&output.stdout), target)
-            }
-            _ => Self::by_default(target),
+        match SshSettings::of(target).await {
+            Some(settings) => Self::in_settings(&settings, target),
+            None => Self::by_default(target),
         }
     }
 
-    /// Finds the place in the output of `ssh -G`.
-    fn in_settings(settings: &str, target: &Target) -> Self {
-        let setting = |name: &str| {
-            settings.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).map(str::trim)
-        };
-        let port = setting("port").and_then(|port| port.parse().ok()).unwrap_or(22);
-        let name = match setting("hostkeyalias") {
-            Some(alias) => alias.to_owned(),
-            None => known_name(setting("hostname").unwrap_or(&target.address), port),
-        };
-        let files = ["userknownhostsfile", "globalknownhostsfile"].into_iter().filter_map(setting);
-        let file = files
-            .flat_map(str::split_whitespace)
-            .find(|file| KnownHosts::read(Path::new(file)).may_have(&name.to_ascii_lowercase()));
-        KnownKey { name, file: file.filter(|file| !is_default(file)).map(str::to_owned) }
+    fn in_settings(settings: &SshSettings, target: &Target) -> Self {
+        let file = settings.file_with_key(target).filter(|file| !is_default(file));
+        KnownKey { name: settings.name(target), file }
     }
 
     /// What to do if the host now has another key.
@@ -96,13 +123,16 @@ mod tests {
         let settings = format!(
             "user root\nhostname DB1.example\nport 2222\nglobalknownhostsfile {}\nuserknownhostsfile {} {}\n",
             path("it's"),
-            path("missing"),
+            path("is missing"),
             path("empty")
         );
-        let found = KnownKey::in_settings(&settings, &target);
+        let found = KnownKey::in_settings(&SshSettings(settings), &target);
         assert_eq!(found, KnownKey { name: "[DB1.example]:2222".into(), file: Some(path("it's")) });
         let command = format!("run ssh-keygen -f {} -R '[DB1.example]:2222'; ", shlex::quote(&path("it's")));
         assert!(found.advice().contains(&command), "{}", found.advice());
-        assert_eq!(KnownKey::in_settings("", &target), KnownKey { name: "db1".into(), file: None });
+        assert_eq!(
+            KnownKey::in_settings(&SshSettings(String::new()), &target),
+            KnownKey { name: "db1".into(), file: None }
+        );
     }
 }

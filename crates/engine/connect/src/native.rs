@@ -80,6 +80,12 @@ impl NativeSsh {
         Ok(done.ok().flatten())
     }
 
+    /// Whether a key of the host is known, as far as that can be seen without starting `ssh`.
+    pub(super) fn knows(&self, target: &Target) -> bool {
+        let options = self.files_of(target).options_for(target);
+        options.and_then(|options| self.known_keys(&options)).is_some_and(|keys| !keys.is_empty())
+    }
+
     fn files_of(&self, target: &Target) -> Arc<SshConfigFiles> {
         let file = file_of(&target.ssh_args);
         let mut files = self.files.lock().expect("no panic while reading ssh_config");
@@ -206,16 +212,19 @@ impl NativeSsh {
     fn record_key(&self, options: &SshOptions, key: &PublicKey) {
         let Some(path) = options.known_hosts_files.first() else { return };
         let Some(line) = known_line(&known_name(options), key, options.hash_names) else { return };
-        // each line is written with a single call, since other runs may add lines at the same time
         let _one_at_a_time = self.keys.lock().expect("no panic while reading keys");
-        let dir = path.parent().unwrap_or(Path::new("."));
-        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).ok();
-        let unterminated =
-            std::fs::read(path).is_ok_and(|text| text.last().is_some_and(|last| *last != b'\n'));
-        let file = std::fs::OpenOptions::new().append(true).create(true).mode(0o600).open(path);
-        if let Ok(mut file) = file {
-            file.write_all(format!("{}{line}\n", if unterminated { "\n" } else { "" }).as_bytes()).ok();
-        }
+        add_known_lines(path, &line);
+    }
+}
+
+/// Appends to a `known_hosts` file, with a single write, since other runs may add lines at the same time.
+pub(super) fn add_known_lines(path: &Path, lines: &str) {
+    let dir = path.parent().unwrap_or(Path::new("."));
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).ok();
+    let unterminated = std::fs::read(path).is_ok_and(|text| text.last().is_some_and(|last| *last != b'\n'));
+    let file = std::fs::OpenOptions::new().append(true).create(true).mode(0o600).open(path);
+    if let Ok(mut file) = file {
+        file.write_all(format!("{}{lines}\n", if unterminated { "\n" } else { "" }).as_bytes()).ok();
     }
 }
 
@@ -235,7 +244,7 @@ impl KnownHosts {
     /// Reads a file. If it cannot be read, it has no keys.
     pub(super) fn read(path: &Path) -> Self {
         let mut known = KnownHosts::default();
-        for line in std::fs::read_to_string(path).unwrap_or_default().lines() {
+        for line in quorate_module::files::read_text(path).unwrap_or_default().lines() {
             let mut words = line.split_whitespace();
             let Some(first) = words.next().filter(|word| !word.starts_with('#')) else { continue };
             let marked = first.starts_with('@');

@@ -4,9 +4,10 @@
 //! usual. The `openssh` crate speaks its multiplexing protocol. Masters stay after the run for the time of
 //! `ControlPersist`.
 
-use super::host_key::KnownKey;
+use super::host_key::{KnownKey, SshSettings, question};
 use super::process::Channel;
 use super::{ConnectError, ConnectStage, Target};
+use std::borrow::Cow;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -49,9 +50,14 @@ pub(super) async fn open(
         std::fs::remove_file(&socket).ok();
     }
     let (mut attempt, mut dropped_attempts) = (0, 0);
+    let (mut target, mut accepted_key) = (Cow::Borrowed(target), None);
     loop {
-        match master(target, &socket, persist).await {
+        match master(&target, &socket, persist).await {
             Ok(()) => break,
+            Err(error) if error.error.stage == ConnectStage::HostKey && accepted_key.is_none() => {
+                let file = accepted_key.insert(Box::pin(question::ask(&target)).await.ok_or(error.error)?);
+                target.to_mut().ssh_args.splice(..0, question::known_hosts_option(file.path(), &[]));
+            }
             Err(error) if error.dropped && dropped_attempts < MAX_DROPPED_ATTEMPTS => {
                 dropped_attempts += 1;
                 // a random delay, so that not all dropped attempts are repeated at the same time
@@ -159,7 +165,7 @@ fn is_dropped(stderr: &str) -> bool {
 
 /// The command for a master, which Ctrl-C at the terminal does not end. With a password, it has no terminal at all:
 /// OpenSSH before 8.4 would ask there, and not call [`askpass`].
-fn detached(target: &Target) -> tokio::process::Command {
+pub(super) fn detached(target: &Target) -> tokio::process::Command {
     let ssh = target.ssh_executable.as_deref().unwrap_or("ssh");
     let path = std::env::var_os("PATH").unwrap_or_default();
     let exists = |program: &str| std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
@@ -175,6 +181,17 @@ fn detached(target: &Target) -> tokio::process::Command {
     command
 }
 
+/// The last arguments of `ssh`: the port, the user and the address.
+pub(super) fn destination(target: &Target) -> Vec<String> {
+    let port = target.port.map(|port| ["-p".to_owned(), port.to_string()]);
+    let user = target.user.clone().map(|user| ["-l".to_owned(), user]);
+    [port, user, Some(["--".to_owned(), target.address.clone()])].into_iter().flatten().flatten().collect()
+}
+
+pub(super) fn connect_timeout(target: &Target) -> String {
+    format!("ConnectTimeout={}", target.timeout.as_secs().max(1))
+}
+
 /// Starts a master, which goes to the background as soon as it is authenticated.
 async fn master(target: &Target, socket: &Path, persist: u64) -> Result<(), MasterError> {
     // two names of one host may share the socket, so each attempt has a separate log
@@ -182,6 +199,7 @@ async fn master(target: &Target, socket: &Path, persist: u64) -> Result<(), Mast
     let attempt = ATTEMPTS.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     let log = socket.with_extension(format!("{attempt}.log"));
     std::fs::remove_file(&log).ok();
+    let _connecting = question::Connecting::begin();
     let mut command = detached(target);
     let seconds = target.timeout.as_secs().max(1);
     command
@@ -190,34 +208,27 @@ async fn master(target: &Target, socket: &Path, persist: u64) -> Result<(), Mast
         .args(["-M", "-N", "-f", "-S"])
         .arg(socket)
         .args(["-o", &format!("ControlPersist={}", if persist == 0 { 30 } else { persist })]);
+    // Outside of batch mode, ssh would ask about a new key, and get the password as its answer.
+    if target.password.is_some()
+        && target.host_key_checking != Some(false)
+        && SshSettings::of(target).await.is_some_and(|settings| settings.asks())
+    {
+        command.args(["-o", "StrictHostKeyChecking=yes"]);
+    }
     command.args(&target.ssh_args);
     command.args([
         "-o",
-        &format!("ConnectTimeout={seconds}"),
+        &connect_timeout(target),
         "-o",
         "ServerAliveInterval=15",
         "-o",
         "ServerAliveCountMax=4",
     ]);
-    match target.host_key_checking {
-        Some(false) => {
-            command.args(["-o", "StrictHostKeyChecking=no"]);
-        }
-        Some(true) => {}
-        // the value in `ssh_config` applies here, too
-        None if super::ssh_config::is_set("stricthostkeychecking", &target.ssh_args, &target.address) => {}
-        None => {
-            command.args(["-o", "StrictHostKeyChecking=accept-new"]);
-        }
+    if target.host_key_checking == Some(false) {
+        command.args(["-o", "StrictHostKeyChecking=no"]);
     }
     if has_aes_instructions() && !super::ssh_config::is_set("ciphers", &target.ssh_args, &target.address) {
         command.args(["-o", CIPHERS]);
-    }
-    if let Some(port) = target.port {
-        command.args(["-p", &port.to_string()]);
-    }
-    if let Some(user) = &target.user {
-        command.args(["-l", user]);
     }
     if let Some(key) = &target.private_key {
         command.arg("-i").arg(key);
@@ -237,7 +248,7 @@ async fn master(target: &Target, socket: &Path, persist: u64) -> Result<(), Mast
             Some(askpass(&mut command, password)?)
         }
     };
-    command.arg("--").arg(&target.address);
+    command.args(destination(target));
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().map_err(|e| {
         ConnectError::new(ConnectStage::Helper, format!("cannot start ssh: {}", crate::os::plain_io(&e)))
@@ -338,9 +349,9 @@ fn own_lines(stderr: &str) -> &str {
     &stderr[..end]
 }
 
-/// Whether `ssh` has refused a host because it does not know its key yet.
+/// Whether `ssh` has refused a key only because it does not know it yet. For any other key, it prints a framed warning.
 fn is_unknown_key(own_lines: &str) -> bool {
-    own_lines.lines().any(|line| line.starts_with("No ") && line.contains(" host key is known for"))
+    !own_lines.lines().any(|line| line.starts_with('@'))
 }
 
 /// The stage and the next step that belong to the error output of `ssh`.
@@ -569,9 +580,12 @@ pub(crate) mod tests {
              ssh-keygen -R '[10.0.0.1]:2222'; otherwise find out which machine has this address"
         );
         let new = "No ED25519 host key is known for [10.0.0.1]:2222 and you have requested strict checking.\nHost key verification failed.";
-        let error = explain(new, &target);
-        assert_eq!(error.stage, ConnectStage::HostKey);
-        assert!(error.help.unwrap().ends_with("accept it: ssh -p 2222 -i '/keys/of us' admin@10.0.0.1"));
+        // the second is what ssh prints if it would ask, but is in batch mode
+        for new in [new, "Host key verification failed."] {
+            let error = explain(new, &target);
+            assert_eq!(error.stage, ConnectStage::HostKey);
+            assert!(error.help.unwrap().ends_with("accept it: ssh -p 2222 -i '/keys/of us' admin@10.0.0.1"));
+        }
     }
 
     /// Anybody can answer at a host's address, and choose the reason for disconnecting.

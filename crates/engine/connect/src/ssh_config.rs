@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 pub enum UnknownHosts {
     /// Accept it and add it to `known_hosts` (`accept-new`, `no`).
     Accept,
-    /// Refuse it (`yes`; also `ask`, since nothing asks the user).
+    /// Refuse it (`yes`; also `ask`, for which OpenSSH has to connect).
     Refuse,
 }
 
@@ -213,10 +213,6 @@ impl SshConfigFiles {
                 Line::Set(..) => {}
             }
         }
-        // the first value counts, so the default comes last
-        if target.host_key_checking.is_none() {
-            directives.push(("stricthostkeychecking".into(), vec!["accept-new".into()]));
-        }
         resolve(&directives, &target.address)
     }
 
@@ -348,7 +344,7 @@ fn parse_bool(word: &str) -> Option<bool> {
     }
 }
 
-fn expand_home(path: &str) -> String {
+pub(crate) fn expand_home(path: &str) -> String {
     path.strip_prefix("~/")
         .map_or_else(|| path.to_owned(), |rest| format!("{}/{rest}", crate::home().display()))
 }
@@ -447,7 +443,7 @@ mod tests {
         assert_eq!((options.user.as_deref(), options.port, options.hash_names), (Some("admin"), 2222, true));
         assert_eq!(options.identities, [Path::new("/keys/db"), Path::new("/keys/all")]);
         assert_eq!(options.known_hosts_files[..2], [PathBuf::from("/a"), PathBuf::from("/b")]);
-        assert_eq!(options.unknown_hosts, UnknownHosts::Accept);
+        assert_eq!(options.unknown_hosts, UnknownHosts::Refuse);
     }
 
     #[test]
@@ -525,7 +521,7 @@ mod tests {
         assert_eq!(unknown(None, ""), Some(UnknownHosts::Accept));
         assert_eq!(unknown(None, "-o StrictHostKeyChecking=yes"), Some(UnknownHosts::Refuse));
         assert_eq!(unknown(Some(true), ""), Some(UnknownHosts::Accept));
-        assert_eq!(options_of("", "").map(|options| options.unknown_hosts), Some(UnknownHosts::Accept));
+        assert_eq!(options_of("", "").map(|options| options.unknown_hosts), Some(UnknownHosts::Refuse));
         let asked =
             SshConfigFiles::default().options_for(&Target { host_key_checking: Some(true), ..target("") });
         assert_eq!(asked.map(|options| options.unknown_hosts), Some(UnknownHosts::Refuse));
@@ -544,7 +540,7 @@ mod tests {
                 options.map(|options| options.unknown_hosts),
             )
         };
-        assert_eq!(checking(""), (false, Some(UnknownHosts::Accept)));
+        assert_eq!(checking(""), (false, Some(UnknownHosts::Refuse)));
         assert_eq!(checking("StrictHostKeyChecking yes\n"), (true, Some(UnknownHosts::Refuse)));
         assert!(checking("Host *.com\n StrictHostKeyChecking ask\n").0);
         assert!(!checking("Host other\n StrictHostKeyChecking yes\n").0);

@@ -112,7 +112,7 @@ pub const CODES: &[Code] = &[
     ("E0430", "An operation on an etcd cluster was refused, or the cluster is not healthy at its end.", "`quorate status` shows the cluster, and what to do next."),
     ("E0500", "The host name cannot be resolved.", "Check the name, or set `ansible_host` to its address."),
     ("E0501", "The host's SSH server does not answer.", "Check that the host is up and the port is right. The command in the message shows the details."),
-    ("E0502", "The host's key differs from the known one.", "If the host was rebuilt on purpose, remove the old key (ssh-keygen -R HOST). Otherwise find out which machine has this address. Unknown keys are accepted at the first connection, unless ssh's configuration or host_key_checking forbids it; in that case, connect once by hand and accept the key."),
+    ("E0502", "The host's key is not known, or differs from the known one.", "Accept a new key on a terminal, or add it to known_hosts. If the key has changed because the host was rebuilt, remove the old key (ssh-keygen -R HOST). Otherwise find out which machine has this address."),
     ("E0503", "SSH authentication failed.", "Check the user (-u, `ansible_user`) and the key (--private-key). The command in the message shows which keys are tried."),
     ("E0504", "Privilege escalation failed.", "Pass the password (-K), or allow it in the host's sudoers."),
     ("E0505", "Privilege escalation took too long.", "Check for a login script that waits for input, or raise `ansible_ssh_timeout`."),

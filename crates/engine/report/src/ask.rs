@@ -2,7 +2,7 @@
 //!
 //! Passwords are read from the terminal (`/dev/tty`) if there is one, so that standard input can carry data.
 
-use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
 use std::fs::File;
 use std::io::{BufReader, Write as _};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -51,6 +51,27 @@ pub fn password(prompt: &str) -> std::io::Result<String> {
     drop(echo_off);
     writeln!(stderr)?;
     text.and_then(require_line)
+}
+
+/// The terminal of this process, unless the process runs in the background and must not read it.
+fn terminal() -> Option<File> {
+    let terminal = File::options().read(true).write(true).open("/dev/tty").ok()?;
+    (tcgetpgrp(&terminal).ok()? == rustix::process::getpgrp()).then_some(terminal)
+}
+
+/// Whether [`confirm`] can reach the user.
+pub fn has_terminal() -> bool {
+    terminal().is_some()
+}
+
+/// Asks a question on the terminal, and returns whether the answer is yes.
+pub fn confirm(question: &str) -> bool {
+    let Some(mut terminal) = terminal() else { return false };
+    // the live view would be drawn over the question
+    crate::display::prompt("");
+    let asked = write!(terminal, "{}", crate::display::escape_controls(question));
+    let answer = asked.and_then(|()| read_line(&mut BufReader::new(&terminal))).ok().flatten();
+    answer.is_some_and(|answer| matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
 /// Turns a missing line into an error, so that the end of the input does not count as an empty password.

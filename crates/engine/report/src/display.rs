@@ -237,6 +237,11 @@ fn line(text: &str) {
     });
 }
 
+/// Whether a question waits for its answer.
+pub fn is_asking() -> bool {
+    lock_region().asking
+}
+
 /// Prints a question. The cursor stays on its line.
 pub fn prompt(text: &str) {
     let mut region = lock_region();

@@ -87,6 +87,9 @@ impl Run {
         supervisor: Arc<dyn supervisor::Supervisor>,
         reader: Box<dyn FnMut(Event) + Send>,
     ) -> Self {
+        if quorate_report::ask::has_terminal() {
+            Pool::ask_about_new_hosts(quorate_report::ask::confirm);
+        }
         Self {
             shared,
             pool,

@@ -175,6 +175,7 @@ pub async fn inspect(context: &EtcdContext, cluster: &str, more: &[String], limi
     let (postgres, others) = (postgres_hosts(context, cluster), other_hosts(context, cluster));
     let hosts: BTreeSet<String> =
         [&postgres[..], &others, &postgres_of_others(context), more].concat().into_iter().collect();
+    crate::report::meet(context, &hosts.iter().map(String::as_str).collect::<Vec<_>>()).await;
     let answers = hosts.iter().map(|host| tokio::time::timeout(limit, Instance::inspect(context, host)));
     let servers = others.iter().map(|host| tokio::time::timeout(limit, kubernetes::inspect(context, host)));
     let (answers, servers) = tokio::join!(join_all(answers), join_all(servers));

@@ -57,6 +57,7 @@ pub async fn ask(
         .await;
     }
     let (target, become_) = context.as_root(host).map_err(NoReport::Failed)?;
+    context.run.pool.meet(&target).await;
     let login = async {
         let login = context.run.pool.link(&target, become_.as_ref());
         match Preview::of(context) {
@@ -77,6 +78,13 @@ pub async fn ask(
         Err(NoReport::Late(_)) => Err(NoReport::Late(limit)),
         answer => answer,
     }
+}
+
+/// Asks the user about the keys of those hosts that are new. Call it before a time limit on their logins begins.
+pub(crate) async fn meet(context: &EtcdContext, hosts: &[&str]) {
+    let hosts = hosts.iter().filter(|host| inventory::runtime_of(context, host).has_host());
+    let targets: Vec<_> = hosts.filter_map(|host| Some(context.as_root(host).ok()?.0)).collect();
+    futures::future::join_all(targets.iter().map(|target| context.run.pool.meet(target))).await;
 }
 
 /// Whether a helper runs on the host, and answers.

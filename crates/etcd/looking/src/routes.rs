@@ -406,6 +406,8 @@ async fn helper_on_member_host(context: &EtcdContext, host: &str) -> io::Result<
 /// Starts the helpers on these hosts, and waits until each one runs or has failed. This is needed before observing
 /// members that only their hosts can reach.
 pub async fn start_helpers(context: &EtcdContext, hosts: impl IntoIterator<Item = &str>) {
+    let hosts: Vec<&str> = hosts.into_iter().collect();
+    crate::report::meet(context, &hosts).await;
     let each = hosts.into_iter().map(|host| helper_on_member_host(context, host));
     let all = futures::future::join_all(each);
     let _started = tokio::time::timeout(HELPER_START_TIMEOUT, all).await;
