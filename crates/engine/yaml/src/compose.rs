@@ -62,14 +62,6 @@ pub(crate) fn documents(text: &str, file: FileId, options: ParseOptions) -> Resu
 
 /// Reads the only document of a text.
 pub(crate) fn single(text: &str, file: FileId, options: ParseOptions) -> Result<Document, YamlError> {
-    if let Some(root) = crate::quick::read(text, file, options) {
-        return Ok(Document { root, warnings: Vec::new() });
-    }
-    composed(text, file, options)
-}
-
-/// Like [`single`], but always with libyaml.
-pub(crate) fn composed(text: &str, file: FileId, options: ParseOptions) -> Result<Document, YamlError> {
     let mut documents = Composer::new(text, file, options).stream(true)?;
     Ok(documents.pop().unwrap_or_else(|| {
         let span = Span::new(file, 1, 1);
@@ -547,7 +539,7 @@ impl<'a> Composer<'a> {
 
 impl Size {
     /// Adds the size of a child. The caller adds the collection's own level at the end.
-    pub(crate) fn add(&mut self, child: Size) {
+    fn add(&mut self, child: Size) {
         self.nodes = self.nodes.saturating_add(child.nodes);
         self.height = self.height.max(child.height);
     }

@@ -20,7 +20,6 @@ mod libyaml;
 mod locate;
 mod nearest;
 mod node;
-mod quick;
 mod scalar;
 mod timestamp;
 
