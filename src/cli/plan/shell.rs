@@ -331,7 +331,7 @@ fn edit_commands(diff: &str, path: &str) -> Option<Vec<String>> {
     let file = path_of(path);
     let mut commands = Vec::new();
     if !places.is_empty() {
-        let digest: String = Sha256::digest(&before).iter().map(|byte| format!("{byte:02x}")).collect();
+        let digest = quorate_value::hex(&Sha256::digest(&before));
         let other = quoted(&format!("{} has changed since the plan was made", one_line(path)));
         commands.push(format!(
             "(sed -n '{}' {file} | sha256sum | grep -q ^{digest} || {{ echo {other} >&2; exit 1; }})",

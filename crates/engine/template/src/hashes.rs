@@ -1,15 +1,6 @@
-//! Hashes as lowercase hexadecimal text.
+//! The hash algorithms of Python's `hashlib`.
 
 use md5::Digest as _;
-use std::fmt::Write as _;
-
-/// Bytes as lowercase hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
-        let _ = write!(out, "{byte:02x}");
-        out
-    })
-}
 
 /// The hash of bytes with an algorithm of Python's `hashlib`; `None` if the algorithm is unknown.
 pub(crate) fn digest(algorithm: &str, bytes: &[u8]) -> Option<Vec<u8>> {
@@ -34,7 +25,7 @@ pub(crate) fn digest(algorithm: &str, bytes: &[u8]) -> Option<Vec<u8>> {
 mod tests {
     #[test]
     fn digests_are_correct() {
-        let hash = |algorithm| super::hex(&super::digest(algorithm, b"hello").unwrap());
+        let hash = |algorithm| quorate_value::hex(&super::digest(algorithm, b"hello").unwrap());
         assert_eq!(hash("md5"), "5d41402abc4b2a76b9719d911017c592");
         assert_eq!(hash("sha1"), "aaf4c61ddcc5e8a2dabede0f3b482cd9aea9434d");
         assert!(super::digest("crc32", b"").is_none());

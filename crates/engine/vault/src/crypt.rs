@@ -4,11 +4,12 @@
 //! ciphertext, and the first counter block. The plain text has PKCS#7 padding, as in `ansible-vault`, though CTR does
 //! not need it. The payload consists of three lines, one for each part, in hexadecimal.
 
-use crate::envelope::{hex, unhex};
+use crate::envelope::unhex;
 use crate::{VaultError, VaultPassword};
 use aes::Aes256;
 use ctr::cipher::{KeyIvInit as _, StreamCipher as _};
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use quorate_value::hex;
 use sha2::Sha256;
 use zeroize::Zeroizing;
 

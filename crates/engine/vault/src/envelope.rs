@@ -70,7 +70,7 @@ pub(crate) fn header(id: Option<&str>) -> Result<String, VaultError> {
 }
 
 pub(crate) fn wrap(header: &str, payload: &[u8]) -> String {
-    let body = hex(payload);
+    let body = quorate_value::hex(payload);
     let mut out = String::with_capacity(header.len() + body.len() + body.len() / COLUMNS + 2);
     out.push_str(header);
     out.push('\n');
@@ -79,13 +79,6 @@ pub(crate) fn wrap(header: &str, payload: &[u8]) -> String {
         out.push('\n');
     }
     out
-}
-
-/// Lower-case hexadecimal.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digits = bytes.iter().flat_map(|b| [DIGITS[usize::from(b >> 4)], DIGITS[usize::from(b & 15)]]);
-    digits.map(char::from).collect()
 }
 
 /// Parses hexadecimal digits and skips white space, because vaults in YAML are indented. `None` if there is another

@@ -3,10 +3,11 @@
 //! **Invariant:** [`VaultReader`] returns no byte before the HMAC of the whole vault has matched.
 
 use crate::crypt::{BLOCK, Cipher, Keys, SALT_BYTES};
-use crate::envelope::{self, COLUMNS, hex, unhex};
+use crate::envelope::{self, COLUMNS, unhex};
 use crate::{VaultError, VaultPassword, VaultSecrets};
 use ctr::cipher::{StreamCipher as _, StreamCipherSeek as _};
 use hmac::{Hmac, Mac as _};
+use quorate_value::hex;
 use sha2::Sha256;
 use std::io::{self, BufRead, BufReader, Read, Seek, Write};
 

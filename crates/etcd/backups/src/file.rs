@@ -9,7 +9,6 @@ use crate::identity::Identity;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Read, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -222,9 +221,5 @@ pub fn create_private(path: &Path) -> io::Result<File> {
 
 /// The hash of a file, as its facts have it.
 pub fn hash_of(path: &Path) -> io::Result<String> {
-    let mut text = String::new();
-    for byte in sha256(File::open(path)?, &|_| {})? {
-        write!(text, "{byte:02x}").map_err(io::Error::other)?;
-    }
-    Ok(text)
+    Ok(quorate_value::hex(&sha256(File::open(path)?, &|_| {})?))
 }

@@ -10,6 +10,7 @@
 //!
 //! A snapshot has all keys, users and roles of the cluster. Not here: file modes, `.part` names, rotation, encryption.
 
+use quorate_value::hex;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -249,14 +250,6 @@ impl Check {
         let (expected, found) = (hex(&self.tail), hex(self.hash.finish().as_ref()));
         if expected == found { Ok(found) } else { Err(NotASnapshot::WrongHash { expected, found }) }
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write;
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
-        text
-    })
 }
 
 #[cfg(test)]

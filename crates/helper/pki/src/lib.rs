@@ -63,7 +63,7 @@ pub fn colon_hex(bytes: &[u8]) -> String {
 
 /// Bytes as hexadecimal digits in upper case, without separators.
 pub fn hex_upper(bytes: &[u8]) -> String {
-    colon_hex(bytes).replace(':', "").to_ascii_uppercase()
+    quorate_value::hex(bytes).to_ascii_uppercase()
 }
 
 /// Parses bytes in the form `00:11:22` or `001122`.

@@ -11,6 +11,7 @@ pub mod packed;
 pub mod result_store;
 
 use quorate_value::Dict;
+pub use quorate_value::hex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Read, Write};
 
@@ -453,16 +454,6 @@ impl Assembler {
         }
         decode(&std::mem::take(&mut self.parts)).map(Some)
     }
-}
-
-/// Formats bytes as lower-case hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    bytes
-        .iter()
-        .flat_map(|b| [DIGITS[usize::from(b >> 4)], DIGITS[usize::from(b & 15)]])
-        .map(char::from)
-        .collect()
 }
 
 /// Parses 64 hexadecimal digits.

@@ -4,13 +4,14 @@ use super::sequence::flag;
 use super::{Filter, filter};
 use crate::error::{Error, Result};
 use crate::eval::{ArgValues, Vm};
-use crate::hashes::{digest, hex};
+use crate::hashes::digest;
 use crate::methods::integer_argument;
 use crate::rt::{NativeObject, V};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use quorate_value::Str;
 use quorate_value::encoding::Codec;
+use quorate_value::hex;
 
 pub(super) static FILTERS: [Filter; 8] = [
     filter("b64decode", b64decode),

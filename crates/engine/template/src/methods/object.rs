@@ -158,7 +158,7 @@ pub(super) fn call(vm: &Vm, native: &NativeObject, name: &str, args: ArgValues) 
         NativeObject::Delta(delta) => Ok(V::Float(delta.micros as f64 / 1e6)),
         NativeObject::Bytes(bytes) => {
             if name == "hex" {
-                return Ok(V::text(crate::hashes::hex(bytes)));
+                return Ok(V::text(quorate_value::hex(bytes)));
             }
             let [encoding, errors] = args.bind("decode", ["encoding", "errors"], 0)?;
             let encoding = encoding.map_or(Ok(Str::new("utf-8")), |value| vm.to_text(&value))?;

@@ -259,7 +259,7 @@ fn is_outdated(prefix: &str) -> bool {
         hash.update(line);
         hash.update("\n");
     }
-    !recorded.starts_with(&hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect::<String>())
+    !recorded.starts_with(&quorate_value::hex(&hash.finalize()))
 }
 
 /// The snapshot and the token from which `etcd_restore` has created a data directory.
