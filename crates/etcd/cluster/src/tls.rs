@@ -10,7 +10,6 @@
 //! no token, so it still works after the quorum is lost.
 
 mod keys;
-mod unverified;
 
 use std::fmt;
 use std::sync::Arc;
@@ -101,7 +100,7 @@ impl ClientIdentity {
     /// and a new one with new data, so that no client can verify it.
     pub fn unverified() -> Self {
         let provider = Arc::new(keys::provider());
-        let verifier = unverified::AnyServer(provider.signature_verification_algorithms);
+        let verifier = quorate_pki::unverified::AnyServer(provider.signature_verification_algorithms);
         let builder =
             Self::with_provider(provider).dangerous().with_custom_certificate_verifier(Arc::new(verifier));
         Self::from_config(builder.with_no_client_auth(), b"", b"")

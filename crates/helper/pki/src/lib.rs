@@ -28,6 +28,8 @@ pub mod pem;
 pub mod pkcs12;
 pub mod show;
 pub mod times;
+#[cfg(feature = "https")]
+pub mod unverified;
 
 /// Why something could not be read, checked or created. The text becomes the task's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
