@@ -7,6 +7,7 @@ use crate::cli::check::count;
 use crate::cli::common::CommonArgs;
 use crate::cli::error::CommandError;
 use clap::Parser;
+use quorate_doctor::size;
 use quorate_store::usage::{self, Amount, Usage};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
@@ -144,16 +145,4 @@ fn text(Document { source, prefix, usage, .. }: &Document<'_>) -> String {
         largest.map(|(what, _, _, cure)| format!("\nThe largest part is {what}. To free it, {cure}.")),
     );
     lines.join("\n")
-}
-
-/// Bytes with about three significant digits. Single keys are small, and prefixes are compared with each other.
-fn size(bytes: u64) -> String {
-    let mut number = bytes as f64;
-    for unit in ["KiB", "MiB", "GiB"].into_iter().filter(|_| bytes >= 1024) {
-        number /= 1024.0;
-        if number < 1024.0 {
-            return format!("{number:.*} {unit}", usize::from(number < 100.0));
-        }
-    }
-    format!("{bytes} B")
 }

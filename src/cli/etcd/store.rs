@@ -5,7 +5,7 @@ use super::clusters::{self, ConfiguredCluster};
 use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::cli::status;
-use crate::cli::units::size;
+use quorate_doctor::size;
 use quorate_etcd::snapshot::SnapshotInfo;
 use quorate_looking::backups;
 pub(super) use quorate_looking::backups::remote;

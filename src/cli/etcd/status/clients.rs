@@ -95,9 +95,8 @@ impl ClientsStatus {
                 let (role, version) = (it.role, it.version.as_deref().unwrap_or("-"));
                 let address = if it.virtual_ip { ", has the virtual IP" } else { "" };
                 let lag = it.lag.filter(|bytes| *bytes >= 1 << 20);
-                let lag = lag
-                    .map(|bytes| format!(", {} behind", crate::cli::units::size(bytes)))
-                    .unwrap_or_default();
+                let lag =
+                    lag.map(|bytes| format!(", {} behind", quorate_doctor::size(bytes))).unwrap_or_default();
                 let promoted = it.promoted.filter(|seconds| *seconds < 24 * 3600);
                 let promoted = promoted
                     .map(|seconds| format!(", promoted {} ago", crate::cli::units::age(seconds)))
