@@ -187,7 +187,7 @@ pub struct Target {
     pub ssh_args: Vec<String>,
     /// The program to call instead of `ssh`.
     pub ssh_executable: Option<String>,
-    /// Whether host keys are checked; `None` accepts the keys of new hosts, but no changed keys.
+    /// Whether host keys are checked; unless it is false, the settings of `ssh` decide.
     pub host_key_checking: Option<bool>,
     /// The timeout for connecting.
     pub timeout: Duration,
@@ -410,6 +410,8 @@ impl Pool {
     async fn session(&self, target: &Target) -> Result<Session, ConnectError> {
         let slot = Self::slot(&self.sessions, target.clone());
         let connect = async {
+            // before the turns, which would split the hosts over several questions
+            self.meet(target).await;
             let jump_host = ssh_config::jump_host(&target.ssh_args, &target.address).map(|jump_host| {
                 let mut jump_hosts = self.jump_hosts.lock().expect("no panic while connecting");
                 jump_hosts
