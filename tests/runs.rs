@@ -9,83 +9,94 @@ mod common;
 use case::{Case, HOSTS, perform};
 use std::path::{Path, PathBuf};
 
-/// A container engine that counts how often the two sides wait for each other, 150 ms apart.
-const FAR: &str = r"#!/usr/bin/env python3
-import os, queue, subprocess, sys, threading, time
-child = subprocess.Popen(sys.argv[sys.argv.index('sh'):], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-last, turns = None, 0
-def carry(name, source, sink):
-    global last, turns
-    waiting = queue.Queue()
-    def read():
-        global last, turns
-        while True:
-            data = os.read(source, 65536)
-            if data and name != last:
-                last, turns = name, turns + (name == 'to')
-            waiting.put((time.monotonic() + 0.15, data))
-            if not data:
-                return
-    threading.Thread(target=read, daemon=True).start()
-    while True:
-        at, data = waiting.get()
-        time.sleep(max(0, at - time.monotonic()))
-        if not data:
-            return os.close(sink)
-        os.write(sink, data)
-threading.Thread(target=carry, args=('to', 0, child.stdin.fileno()), daemon=True).start()
-carry('from', child.stdout.fileno(), 1)
-with open(os.environ['TURNS'], 'a') as file:
-    file.write(f'{turns}\n')
-";
+/// Runs tasks on hosts behind a slow link. Returns the output, the round trips, and the names of the files in `HOME`.
+fn over_a_slow_link(head: &str, tasks: &str, hold: usize) -> (String, usize, Vec<String>) {
+    let programs = common::programs();
+    let link = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/differential/slow_link.py");
+    std::os::unix::fs::symlink(link, programs.path().join("docker")).unwrap();
+    let home = tempfile::tempdir().unwrap();
+    let handlers = "[{name: known, debug: {msg: a}}, {name: '{{ 1 }}', listen: topic, debug: {msg: b}}]";
+    let play = format!("- {head}\n  gather_facts: false\n  handlers: {handlers}\n  tasks:\n{tasks}");
+    let case = Case {
+        title: String::new(),
+        files: vec![
+            ("play.yml".into(), play.replace("HOME", &home.path().display().to_string())),
+            ("library/ping".into(), "#!/bin/sh\necho '{\"ansible_facts\": {\"ends\": true}}'\n".into()),
+        ],
+        args: "--forks 5".into(),
+        expected: String::new(),
+        differs: false,
+    };
+    let log = programs.path().join("link");
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache");
+    let env = [
+        ("XDG_CACHE_HOME", cache.to_str().unwrap()),
+        ("LINK_LOG", log.to_str().unwrap()),
+        ("LINK_DELAY", "0.1"),
+        ("LINK_HOLD", &hold.to_string()),
+        ("QUORATE_BATCH", if hold == 0 { "off" } else { "on" }),
+    ];
+    let hosts = "h1 ansible_connection=docker\nh2 ansible_connection=docker\n";
+    let printed = perform(&case, programs.path(), hosts, &env);
+    // until the helpers have exited
+    std::fs::File::open(&log).expect(&printed).lock().unwrap();
+    let files =
+        std::fs::read_dir(&home).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    (printed, std::fs::read_to_string(log).unwrap().lines().count(), files.collect())
+}
 
 /// Tasks between two barriers, and the items of a loop, cost one round trip together.
 #[test]
 fn many_tasks_are_one_round_trip() {
-    let programs = common::programs();
-    let engine = programs.path().join("docker");
-    std::fs::write(&engine, FAR).unwrap();
-    std::fs::set_permissions(&engine, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-    let cache = programs.path().display().to_string();
-    let trips = |play: &str, batch: &str| -> u32 {
-        let case = Case {
-            title: String::new(),
-            files: vec![("play.yml".to_owned(), play.to_owned())],
-            args: String::new(),
-            expected: String::new(),
-            differs: false,
-        };
-        let log = programs.path().join(format!("turns-{}-{batch}", play.len()));
-        let log = log.display().to_string();
-        let env = [("QUORATE_BATCH", batch), ("XDG_CACHE_HOME", cache.as_str()), ("TURNS", log.as_str())];
-        let printed = perform(&case, programs.path(), "h1 ansible_connection=docker\n", &env);
+    let trips = |tasks: &str, hold: usize| {
+        let (printed, trips, _) = over_a_slow_link("hosts: h1", tasks, hold);
         assert!(printed.contains("failed=0"), "{printed}");
-        // the engine writes when its side has ended, which may be after ours
-        for _ in 0..100 {
-            let text = std::fs::read_to_string(&log).unwrap_or_default();
-            if let Ok(turns) = text.trim().parse() {
-                return turns;
-            }
-            std::thread::sleep(std::time::Duration::from_millis(50));
-        }
-        panic!("the engine wrote nothing")
+        trips
     };
-    let task = |i: u32| format!("  - stat: {{path: /etc/hostname}}\n    register: seen{i}\n");
+    let safe = [
+        "changed_when: false",
+        "changed_when: true, notify: [known, topic]",
+        "failed_when: false",
+        "when: 1 == 1, tags: a, vars: {a: 1}",
+        "ignore_errors: true, no_log: true",
+        "environment: {A: b}, check_mode: false, diff: true",
+    ];
+    let task = |i: usize| format!("  - {{stat: {{path: /}}, register: seen{i}, {}}}\n", safe[i % safe.len()]);
     let tasks: String = (0..12).map(task).collect();
-    let play = format!("- hosts: all\n  gather_facts: false\n  tasks:\n{tasks}");
-    let looped = "- hosts: all\n  gather_facts: false\n  tasks:\n  - command: echo {{ item }}\n    loop: '{{ range(12) | list }}'\n";
-    // what is needed to put the helper there, and to greet it
-    let connect = trips("- hosts: all\n  gather_facts: false\n  tasks:\n  - ping:\n", "off");
-    let connect = connect.min(trips("- hosts: all\n  gather_facts: false\n  tasks:\n  - ping: \n", "off"));
-    assert!(trips(&play, "off") >= connect + 11);
-    assert!(trips(looped, "off") >= connect + 11);
-    let (ahead, streamed) = (trips(&play, "on"), trips(looped, "on"));
-    assert!(ahead <= connect + 2, "{ahead} round trips, {connect} for one task");
-    assert!(streamed <= connect + 2, "{streamed} round trips, {connect} for one task");
+    let looped = "  - command: echo {{ item }}\n    loop: '{{ range(12) | list }}'\n";
+    assert_eq!((trips(&tasks, 0), trips(looped, 0)), (12, 12));
+    assert_eq!((trips(&tasks, 12), trips(looped, 12)), (1, 1));
     // a task that reads what another registers waits for it, and only for it
-    let reads = play.clone()
-        + "  - debug: {msg: '{{ seen3.stat.exists }}'}\n  - stat: {path: '{{ seen3.stat.path }}'}\n";
-    assert!(trips(&reads, "on") <= connect + 3);
+    let reads =
+        tasks + "  - debug: {msg: '{{ seen3.stat.exists }}'}\n  - stat: {path: '{{ seen3.stat.path }}'}\n";
+    assert_eq!(trips(&reads, 12), 2);
+}
+
+/// In each case, the host has no reason to stop, but the controller has.
+#[test]
+fn no_task_runs_after_one_that_the_controller_fails() {
+    let free = "hosts: h1\n  strategy: free";
+    let cases = [
+        ("hosts: h1", "stat: {path: /missing}, register: new, changed_when: new.stat.size > 0"),
+        ("hosts: h1", "debug: {msg: a}, changed_when: [true, nope]"),
+        ("hosts: h1", "stat: {path: /}, failed_when: true"),
+        ("hosts: h1", "stat: {path: /}, until: false, retries: 1, delay: 0"),
+        ("hosts: h1", "stat: {path: /}, changed_when: true, notify: [known, missing]"),
+        (free, "stat: {path: /}, changed_when: true, notify: \"{{ 'missing' }}\""),
+        (
+            "hosts: all",
+            "stat: {path: /}, changed_when: true, notify: missing, when: inventory_hostname == 'h1'",
+        ),
+        // the project's own module, with the name of a built-in one
+        ("hosts: h1", "ping: {}"),
+    ];
+    for (head, task) in cases {
+        let tasks = format!(
+            "  - copy: {{dest: HOME/before, content: a}}\n  - {{{task}}}\n  - {{file: {{path: HOME/after, state: touch}}, when: ends is undefined}}\n"
+        );
+        let (printed, _, files) = over_a_slow_link(head, &tasks, 1);
+        assert_eq!(files, ["before"], "{task}\n{printed}");
+    }
 }
 
 /// A Python module of a `library/` folder, packed by the Python in the first line of the controller's

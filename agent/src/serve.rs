@@ -30,17 +30,21 @@ use tunnel::Tunnels;
 pub(crate) struct Replies(Arc<Mutex<Box<dyn Write + Send>>>);
 
 impl Replies {
-    /// Sends a reply. Errors of the connection are ignored: the input ends, too, and so does the helper. A result that
-    /// is too large for a message is replaced by a failure.
+    /// Sends a reply. Errors of the connection are ignored: the input ends, too, and so does the helper.
     pub(crate) fn send(&self, reply: &Reply) {
-        let sent = {
-            let mut to = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            protocol::write_message(&mut *to, reply)
-        };
-        if let (Err(FrameError::TooLarge(size)), Reply::Done { id, .. }) = (sent, reply) {
-            let msg = format!("the result of this task is too large: {size} bytes");
-            self.send(&Reply::Done { id: *id, result: quorate_module::Failure::new(msg).into_result() });
-        }
+        self.write(reply).ok();
+    }
+
+    /// Sends the result of a job. If it is too large for a message, sends a failure instead, and returns false.
+    pub(crate) fn send_result(&self, id: u64, result: quorate_value::Dict) -> bool {
+        let Err(FrameError::TooLarge(size)) = self.write(&Reply::Done { id, result }) else { return true };
+        let msg = format!("the result of this task is too large: {size} bytes");
+        self.send(&Reply::Done { id, result: quorate_module::Failure::new(msg).into_result() });
+        false
+    }
+
+    fn write(&self, reply: &Reply) -> Result<(), FrameError> {
+        protocol::write_message(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner), reply)
     }
 }
 

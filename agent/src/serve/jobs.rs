@@ -225,8 +225,8 @@ impl Shared {
         if is_outdated {
             self.replies.send(&Reply::SessionOutdated);
         }
-        self.replies.send(&Reply::Done { id, result });
-        self.record_end(id, success && !is_outdated);
+        let is_delivered = self.replies.send_result(id, result);
+        self.record_end(id, success && is_delivered && !is_outdated);
     }
 
     fn has_session_changed(&self) -> bool {

@@ -13,13 +13,16 @@
 //! **Invariant:** a job runs ahead only if its success on the host means success of the task. So the host does exactly
 //! what it would do with the linear strategy. Nothing is reported before its turn.
 //!
-//! Not here: which step is sent next (`schedule`), the order of jobs on the host ([`Job::after`]).
+//! Not here: which steps are safe (`rule`), which one is sent next (`schedule`), the order of jobs on the host
+//! ([`Job::after`]).
+
+mod rule;
+
+pub(super) use rule::{allows_sending_after, may_be_sent_ahead, may_stream, variables_set_by};
 
 use quorate_connect::{Blob, JobError, Link};
-use quorate_playbook::playbook::InheritedKeyword;
-use quorate_playbook::program::Step;
 use quorate_protocol::Job;
-use quorate_value::{Dict, Value};
+use quorate_value::Dict;
 use quorate_vars::{Position, TaskView};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -296,92 +299,4 @@ impl PipelinedTask {
         }
         self.view.begin_turn();
     }
-}
-
-/// Whether a step may be sent ahead of its turn: it sends a single job, and affects only its own host.
-pub(super) fn may_be_sent_ahead(step: &Step) -> bool {
-    let task = &step.task;
-    let set = |kw: InheritedKeyword| step.keywords.get(kw).is_some();
-    task.looped.is_none()
-        && task.until.is_empty()
-        && task.retries.is_none()
-        && task.async_seconds.is_none()
-        && !task.action.name.contains("{{")
-        && ![
-            InheritedKeyword::RunOnce,
-            InheritedKeyword::Throttle,
-            InheritedKeyword::DelegateTo,
-            InheritedKeyword::AnyErrorsFatal,
-            InheritedKeyword::Debugger,
-            InheritedKeyword::Timeout,
-        ]
-        .into_iter()
-        .any(set)
-        && sends_one_job(step.module())
-}
-
-/// Whether the items of a loop may be sent without waiting for results. If one fails, the host runs the items after it
-/// only when the failure has been evaluated.
-pub(super) fn may_stream(step: &Step) -> bool {
-    let task = &step.task;
-    let control = &task.loop_control;
-    let module = step.module();
-    task.until.is_empty()
-        && task.retries.is_none()
-        && task.async_seconds.is_none()
-        && !task.action.name.contains("{{")
-        && control.pause.is_none()
-        && control.break_when.is_empty()
-        && task.own_result == quorate_playbook::playbook::OwnResultUse::None
-        && ![InheritedKeyword::DelegateTo, InheritedKeyword::Debugger, InheritedKeyword::Timeout]
-            .into_iter()
-            .any(|kw| step.keywords.get(kw).is_some())
-        && (matches!(module, "copy" | "template")
-            || (!quorate_playbook::playbook::actions::is_action(module)
-                && quorate_module::catalogue::find(module).is_some()))
-}
-
-/// Whether an action or module sends at most one job, and affects only its own host.
-fn sends_one_job(module: &str) -> bool {
-    match module {
-        "debug" | "set_fact" | "assert" | "copy" | "template" => true,
-        _ if quorate_playbook::playbook::actions::is_action(module) => false,
-        _ => {
-            quorate_module::catalogue::find(module).is_some()
-                && quorate_playbook::playbook::actions::reach_is_host(module)
-        }
-    }
-}
-
-/// Whether the next step may be sent before this one has ended. Its result must be enough to tell whether it succeeded,
-/// and the variables that it sets must be known before.
-pub(super) fn allows_sending_after(step: &Step) -> bool {
-    let task = &step.task;
-    let plain = |value: &Value| value.as_str().is_some_and(|name| !name.contains("{{"));
-    let sets_facts = matches!(step.module(), "setup" | "gather_facts" | "hostname" | "getent")
-        || step.module().ends_with("_facts");
-    may_be_sent_ahead(step)
-        && task.failed_when.as_ref().is_none_or(Vec::is_empty)
-        && task.register.as_ref().is_none_or(plain)
-        && !sets_facts
-        && (step.module() != "set_fact" || set_fact_names(step).is_some())
-}
-
-/// The names that `set_fact` sets. `None` if they are not known before, or if `cacheable` is given.
-fn set_fact_names(step: &Step) -> Option<Vec<String>> {
-    let args = step.task.action.args.as_dict()?;
-    let names: Option<Vec<String>> =
-        args.keys().map(|key| key.as_str().filter(|name| !name.contains("{{")).map(str::to_owned)).collect();
-    names.filter(|names| {
-        !names.iter().any(|name| matches!(name.as_str(), "cacheable" | "_variable_params" | "_raw_params"))
-    })
-}
-
-/// The variables that a step will set.
-pub(super) fn variables_set_by(step: &Step) -> Vec<String> {
-    let mut names = step.task.registered_names();
-    if step.module() == "set_fact" {
-        names.extend(set_fact_names(step).unwrap_or_default());
-    }
-    names
 }

@@ -103,10 +103,31 @@ pub struct Keywords {
     pub collections: Option<Arc<Vec<String>>>,
 }
 
+fn names_of_set<const N: usize>(keywords: [(&'static str, bool); N]) -> impl Iterator<Item = &'static str> {
+    keywords.into_iter().filter_map(|(name, is_set)| is_set.then_some(name))
+}
+
 impl Keywords {
     /// The value of a keyword, as written.
     pub fn get(&self, kw: InheritedKeyword) -> Option<&Value> {
         self.simple.iter().find(|(keyword, _)| *keyword == kw).map(|(_, value)| value)
+    }
+
+    /// The names of the keywords that are set.
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+        // without `..`, so that a new keyword cannot be left out
+        let Keywords { simple, tags, when, environment, module_defaults, notify, collections } = self;
+        let inherited = simple.iter().map(|(keyword, _)| {
+            InheritedKeyword::ALL.iter().find(|(known, _)| known == keyword).map_or("", |(_, name)| *name)
+        });
+        inherited.chain(names_of_set([
+            ("tags", !tags.is_empty()),
+            ("when", !when.is_empty()),
+            ("environment", !environment.is_empty()),
+            ("module_defaults", !module_defaults.is_empty()),
+            ("notify", !notify.is_empty()),
+            ("collections", collections.is_some()),
+        ]))
     }
 
     /// Sets the value of a keyword.
@@ -282,6 +303,53 @@ pub struct Task {
 }
 
 impl Task {
+    /// The names of the keywords that it sets, of those that only a task has. `loop` also stands for `with_*` and `loop_var`.
+    pub fn keyword_names(&self) -> impl Iterator<Item = &'static str> {
+        // without `..`, so that a new keyword cannot be left out
+        let Task {
+            via: _,
+            span: _,
+            action: _,
+            keywords: _,
+            own_result: _,
+            name,
+            vars,
+            looped,
+            loop_control,
+            register,
+            until,
+            retries,
+            delay,
+            async_seconds,
+            poll,
+            changed_when,
+            failed_when,
+            listen,
+        } = self;
+        let LoopControl { loop_var: _, index_var, label, pause, extended, extended_allitems, break_when } =
+            &**loop_control;
+        names_of_set([
+            ("name", name.is_some()),
+            ("vars", !vars.is_empty()),
+            ("loop", looped.is_some()),
+            ("index_var", index_var.is_some()),
+            ("label", label.is_some()),
+            ("pause", pause.is_some()),
+            ("extended", extended.is_some()),
+            ("extended_allitems", extended_allitems.is_some()),
+            ("break_when", !break_when.is_empty()),
+            ("register", register.is_some()),
+            ("until", !until.is_empty()),
+            ("retries", retries.is_some()),
+            ("delay", delay.is_some()),
+            ("async", async_seconds.is_some()),
+            ("poll", poll.is_some()),
+            ("changed_when", changed_when.is_some()),
+            ("failed_when", failed_when.is_some()),
+            ("listen", !listen.is_empty()),
+        ])
+    }
+
     /// The names and expressions of `register`, if it is a mapping.
     pub fn projections(&self) -> Option<&Dict> {
         self.register.as_ref()?.as_dict()

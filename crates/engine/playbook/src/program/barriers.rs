@@ -32,6 +32,8 @@ pub enum Barrier {
     ChangesPlay,
     /// One failure ends the play for all hosts, so no host may be ahead.
     ErrorsFatal,
+    /// The step may notify a handler that does not exist, which ends the run for all hosts.
+    UnknownHandler,
     /// Notified handlers run here.
     Handlers,
     /// `throttle` limits how many hosts run the step at a time.
@@ -52,6 +54,7 @@ impl Barrier {
             Barrier::ReadsOthers => "the step reads other hosts' state",
             Barrier::ChangesPlay => "the step changes the play",
             Barrier::ErrorsFatal => "one failure ends the play",
+            Barrier::UnknownHandler => "the step may notify a handler that does not exist",
             Barrier::Handlers => "handlers run here",
             Barrier::Throttled => "`throttle` limits how many hosts run the step at a time",
             Barrier::Controller => "a host of the play is the controller",
@@ -71,6 +74,8 @@ pub struct BarrierRules {
     pub none: bool,
     /// Whether `max_fail_percentage` is set: then no host may be ahead of a failure.
     pub counts_failures: bool,
+    /// The names and topics that notify a handler whatever the variables are.
+    pub handlers: HashSet<String>,
     /// Steps that turned out to read more than variables. After them, all hosts wait for each other.
     pub meet_behind: HashSet<StepId>,
     /// For `quorate graph`: also shows barriers at steps whose text refers to other hosts' state, directly or through
@@ -136,6 +141,9 @@ fn barrier_of(step: &Step, rules: &BarrierRules) -> Option<Barrier> {
     }
     if !reach_is_host(step.module()) || rules.meet_behind.contains(&step.id) {
         return Some(Barrier::World);
+    }
+    if !step.notifies_only(&rules.handlers) {
+        return Some(Barrier::UnknownHandler);
     }
     let reads = |names| step.templated_values().into_iter().any(|value| mentions_others(value, names));
     rules.shown_reads.as_ref().is_some_and(reads).then_some(Barrier::ReadsOthers)

@@ -132,6 +132,18 @@ impl Step {
         Arc::new(Step { id: StepId(next_id()), ..self.clone() })
     }
 
+    /// The names of its own and its inherited keywords.
+    pub fn keyword_names(&self) -> impl Iterator<Item = &'static str> {
+        self.keywords.names().chain(self.task.keyword_names())
+    }
+
+    /// Whether all that it notifies is among these names and topics, whatever the variables are.
+    pub fn notifies_only(&self, handlers: &std::collections::HashSet<String>) -> bool {
+        let mut names =
+            self.keywords.notify.iter().flat_map(|it| it.as_list().unwrap_or(std::slice::from_ref(it)));
+        names.all(|name| matches!(name, Value::Str(name) if !name.is_template() && handlers.contains(name.as_str())))
+    }
+
     /// The tag that was written closest to the task, and so describes it best.
     pub fn closest_tag(&self) -> Option<&str> {
         self.tags.iter().map(String::as_str).rfind(|tag| !matches!(*tag, "always" | "never"))

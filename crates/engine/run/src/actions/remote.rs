@@ -256,6 +256,10 @@ async fn run_module(
     ));
     let detached = call.async_.filter(|_| !call.check && call.module != "async_status");
     if let (Some(pipelined), None) = (call.pipelined, detached) {
+        // Another program's result may set facts or mean a failure, and later tasks may read the controller's files.
+        if is_foreign || call.target.kind == quorate_connect::ConnectionKind::Local {
+            pipelined.forbid_next();
+        }
         let link = if pipelined.is_own_turn() {
             link(call).await?
         } else {

@@ -314,6 +314,7 @@ impl PlayCompiler {
                 .then_some(Barrier::Asked),
             none: self.strategy(play, &scope)?.1,
             counts_failures: play.max_fail_percentage.is_some(),
+            handlers: crate::notify::fixed_titles(&handlers),
             shown_reads: Some(Self::tainted(&scope)),
             ..BarrierRules::default()
         };

@@ -214,10 +214,11 @@ impl Schedule {
     pub(super) fn new(
         program: Program,
         handler_slots: Program,
-        rules: Rules,
+        mut rules: Rules,
         hosts: usize,
         machines: Machines,
     ) -> Self {
+        rules.barriers.handlers = crate::notify::fixed_titles(&handler_slots);
         let mut schedule = Schedule {
             program,
             graph: PlayGraph::default(),
@@ -679,7 +680,7 @@ impl Schedule {
         if !self.rules.pipelines
             || self.interrupted
             || !self.positions.is_alone(host)
-            || !ahead::allows_sending_after(sent)
+            || !ahead::allows_sending_after(sent, &self.rules.barriers.handlers)
         {
             return;
         }

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""A container engine whose containers are this machine, behind a slow link. Quorate calls it as `docker`.
+
+LINK_LOG    a file that gets a line for each round trip: a job that was sent while no other one was unanswered.
+            It has a shared lock until the helper has exited.
+LINK_DELAY  the seconds that each result is on its way.
+LINK_HOLD   no result is delivered until this number of jobs has arrived. So a count does not depend on the machine's speed.
+"""
+
+import fcntl
+import os
+import queue
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from typing import IO
+
+# the first byte of a frame with a job, and of one with its result
+JOB = RESULT = 1
+# If the jobs for LINK_HOLD never come, the results are delivered after these seconds, and the count shows it.
+PATIENCE = 60
+
+log = open(os.environ["LINK_LOG"], "a", buffering=1)
+fcntl.flock(log, fcntl.LOCK_SH)
+helper = subprocess.Popen(sys.argv[sys.argv.index("sh") :], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+has_started, has_enough = threading.Event(), threading.Event()
+replies: queue.Queue[tuple[float, bytes]] = queue.Queue()
+answered = 0
+
+
+def frames(stream: IO[bytes]) -> Iterator[bytes]:
+    while len(header := stream.read(4)) == 4:
+        yield header + stream.read(int.from_bytes(header, "little"))
+
+
+def write(stream: IO[bytes], data: bytes) -> None:
+    stream.write(data)
+    stream.flush()
+
+
+def carry_requests() -> None:
+    sent = 0
+    with open(0, "rb") as requests, helper.stdin:
+        # the helper itself comes first, if the host does not have it
+        while requests.peek() and not has_started.is_set():
+            write(helper.stdin, requests.read1())
+        for frame in frames(requests):
+            if frame[4] == JOB:
+                if sent == answered:
+                    log.write("round trip\n")
+                sent += 1
+                if sent >= int(os.environ.get("LINK_HOLD", 0)):
+                    has_enough.set()
+            write(helper.stdin, frame)
+
+
+def read_replies() -> None:
+    for frame in frames(helper.stdout):
+        replies.put((time.monotonic() + float(os.environ.get("LINK_DELAY", 0)), frame))
+    replies.put((0, b""))
+
+
+threading.Thread(target=carry_requests, daemon=True).start()
+while not has_started.is_set() and (line := helper.stdout.readline()):
+    if line == b"QUORATE-HAVE\n":
+        has_started.set()
+    write(sys.stdout.buffer, line)
+threading.Thread(target=read_replies, daemon=True).start()
+try:
+    for due, frame in iter(replies.get, (0, b"")):
+        if frame[4] == RESULT:
+            has_enough.wait(PATIENCE)
+            has_enough.set()
+            time.sleep(max(0, due - time.monotonic()))
+            answered += 1
+        write(sys.stdout.buffer, frame)
+finally:
+    os._exit(helper.wait())
