@@ -173,7 +173,7 @@ fn engine(at: &Path) -> String {
     format!("{}:/usr/bin:/bin", at.display())
 }
 
-/// Attempts, detached jobs and hidden results are kept by no host: they are done again, with numbers of their own.
+/// Commands whose results are in no journal when the controller is killed.
 const APART: &str = r#"
 - hosts: all
   gather_facts: false
@@ -204,7 +204,7 @@ const APART: &str = r#"
 "#;
 
 #[test]
-fn attempts_and_detached_jobs_are_done_again() {
+fn hidden_results_and_detached_jobs_are_taken_from_the_host() {
     let dir = tempfile::tempdir().unwrap();
     let at = dir.path();
     std::fs::create_dir(at.join("home")).unwrap();
@@ -234,8 +234,89 @@ fn attempts_and_detached_jobs_are_done_again() {
     assert!(ended.status.success(), "{}", printed(&ended));
     assert!(!printed(&ended).contains("quite-hidden"), "{}", printed(&ended));
     // the first two attempts were of the run that died; the resumed ones counted from one
-    assert_eq!((count("kept"), count("hidden"), count("apart")), (1, 3, 2));
+    assert_eq!((count("kept"), count("hidden"), count("apart")), (1, 1, 1));
     assert_eq!((count("tried"), count("quite-hidden-2")), (4, 1), "{:?}", log(at));
+}
+
+/// Runs a task and then one that fails, and resumes the run. Returns the log after each of both runs, and how the second has ended.
+fn resume_after(task: &str, between: impl Fn(&Path)) -> (Vec<String>, Vec<String>, Output) {
+    let dir = tempfile::tempdir().unwrap();
+    let at = dir.path();
+    stage(at);
+    let play = format!(
+        "- hosts: all\n  gather_facts: false\n  tasks:\n  - {{name: Pay, register: paid, {task}}}\n  - shell: test -e go && echo then >>log\n"
+    );
+    std::fs::write(at.join("p.yml"), play).unwrap();
+    let first = quorate(at, &["play", "p.yml", "-i", "a,", "-c", "local"]).output().unwrap();
+    assert_eq!(first.status.code(), Some(2), "{task}: {}", printed(&first));
+    let before = log(at);
+    std::fs::write(at.join("go"), "").unwrap();
+    between(at);
+    let second = quorate(at, &["play", "--resume", "last"]).output().unwrap();
+    (before, log(at), second)
+}
+
+#[test]
+fn finished_command_is_replayed_from_its_host() {
+    for (task, rest) in [
+        ("shell: echo paid >>log, no_log: true", &["then"][..]),
+        ("shell: echo paid >>log; false, no_log: true, failed_when: false", &["then"]),
+        ("shell: echo paid >>log, no_log: true, until: paid.rc == 0", &["then"]),
+        ("shell: echo paid >>log, no_log: true, async: 60, poll: 1", &["then"]),
+        (
+            "shell: '{{ item }} && echo {{ item | length }} >>log', no_log: true, loop: [':', test -e go]",
+            &["10", "then"],
+        ),
+    ] {
+        let (mut wanted, after, second) = resume_after(task, |_| ());
+        assert_eq!(wanted.len(), 1, "{task}");
+        wanted.extend(rest.iter().map(ToString::to_string));
+        assert_eq!((after, second.status.code()), (wanted, Some(0)), "{task}: {}", printed(&second));
+    }
+}
+
+#[test]
+fn finished_command_without_a_result_is_refused() {
+    let lose_results: fn(&Path) = |at| std::fs::remove_dir_all(at.join("home/.cache/quorate")).unwrap();
+    let cases: [(&str, fn(&Path)); 5] = [
+        ("shell: echo paid >>log; seq 300000", |_| ()),
+        ("shell: echo paid >>log, no_log: true, ignore_errors: true, failed_when: false", lose_results),
+        ("shell: 'echo paid >>log # {{ now().timestamp() }}', no_log: true", |_| ()),
+        ("raw: echo paid >>log, no_log: true", |_| ()),
+        ("raw: '{{ item }} && echo paid >>log', loop: [':', test -e go]", |_| ()),
+    ];
+    for (task, between) in cases {
+        let (_, after, second) = resume_after(task, between);
+        let text = printed(&second);
+        assert_eq!((after, second.status.code()), (vec!["paid".to_owned()], Some(7)), "{task}: {text}");
+        assert!(text.contains("on a, the task `Pay`") && text.contains("--start-over"), "{task}: {text}");
+    }
+}
+
+/// The journal has nothing of the command: only the host knows that it runs, and then that it has finished.
+#[test]
+fn command_that_outlives_the_controller_is_not_started_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = dir.path();
+    stage(at);
+    let task = "{shell: 'echo paid >>log; while [ $(wc -l <log) = 1 -a ! -e go ]; do sleep 0.05; done; seq 300000', args: {chdir: '{{ playbook_dir }}'}}";
+    std::fs::write(at.join("p.yml"), format!("[{{hosts: all, gather_facts: false, tasks: [{task}]}}]"))
+        .unwrap();
+    let path = engine(at);
+    let mut first = quorate(at, &["play", "p.yml", "-i", "a,", "-c", "docker"]);
+    let mut child = first.env("PATH", &path).stdout(Stdio::null()).spawn().unwrap();
+    while lines(at) == 0 {
+        assert!(child.try_wait().unwrap().is_none(), "the run has ended early");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+    for state in ["is still running", "has finished, but its result is not recorded"] {
+        let ended = quorate(at, &["play", "--resume", "last"]).env("PATH", &path).output().unwrap();
+        assert!(ended.status.code() == Some(7) && printed(&ended).contains(state), "{}", printed(&ended));
+        std::fs::write(at.join("go"), "").unwrap();
+    }
+    assert_eq!(log(at), ["paid"]);
 }
 
 #[test]
@@ -441,7 +522,7 @@ fn secrets_are_in_no_journal() {
         seen += usize::from(bytes.windows(5).any(|window| window == b"Fails"));
     }
     assert_eq!(seen, 1);
-    // tasks whose results could not be kept run again, and the run ends
+    // the host has the results that the journal lacks, and the run ends
     std::fs::write(at.join("go"), "").unwrap();
     let again = quorate(at, &["play", "--resume", "last", "-e", "given=Extra-Word-5"]).output().unwrap();
     assert!(again.status.success(), "{}", printed(&again));

@@ -531,6 +531,7 @@ async fn forget_stored_results(run: &Run) {
 fn exit_status(run: &EtcdRun, command: u8, hosts: u8, ansible: bool) -> u8 {
     match (command, hosts) {
         _ if run.saved_plan.get().is_some_and(|plan| !plan.deviations().is_empty()) => status::OUT_OF_DATE,
+        _ if run.resume.get().is_some_and(|resume| resume.is_refused()) => status::OUT_OF_DATE,
         _ if run.is_interrupted() => status::INTERRUPTED,
         (0, 2 | 4) if !ansible && rolled_back(run) => status::ROLLED_BACK,
         (0, 2) if run.etcd.guard.refused() && !ansible => status::REFUSED,

@@ -4,7 +4,7 @@
 //! In: results as the scheduler gets them. Out: one file for each run in the user's state folder; a [`Resume`].
 //!
 //! **Invariant:** a journal contains no secrets. Results of `no_log` tasks, and results with text that is marked as
-//! secret or known to be one, are left out; these tasks run again when the run is resumed. A run does not fail if its
+//! secret or known to be one, are left out; a resumed run asks the host for them. A run does not fail if its
 //! journal cannot be written. A journal is a cache: only the hosts have the current state.
 
 pub mod changes;
@@ -14,38 +14,35 @@ pub mod fixture;
 pub mod forecast;
 mod frames;
 mod inputs;
+mod resume;
 mod store;
 
 pub use inputs::Inputs;
 pub use inputs::changed;
+pub use resume::{EarlierJob, Resume};
 
-use quorate_connect::Link;
 use quorate_playbook::os::random;
 use quorate_playbook::place::RunLocation;
 use quorate_playbook::program::Step;
 use quorate_report::Status;
 use quorate_report::outcome::{PlayEffect, TaskResult, registered};
-use quorate_value::{Dict, Value};
+use quorate_value::Value;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 pub use store::state_folder;
 use store::{JournalName, JournalStore};
 
-/// If a run resumed another one, which resumed another one: at most this number of runs is read.
-const MAX_RESUMED_RUNS: usize = 100;
 /// How many runs, from the newest, are searched for the last one of a playbook.
 const MAX_RUNS_SEARCHED: usize = 50;
 /// The command line of a run is within this number of bytes from the start of its journal.
 const MAX_HEAD_BYTES: u64 = 16 * 1024;
-/// A result larger than this is not kept: its task runs again.
+/// A result larger than this is not kept.
 const MAX_RESULT_BYTES: usize = 1 << 20;
-/// A host that does not report kept results within this time has none.
-const KEPT_RESULTS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(20);
 
 /// What the user requested from a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,6 +152,8 @@ enum Record {
         host: String,
         lines: Vec<String>,
     },
+    /// An item of a command has finished: the key of its task as text, and its index.
+    Item(String, usize),
 }
 
 /// Identifies a single execution of a task on a host.
@@ -385,6 +384,11 @@ impl Journal {
         lock(&self.writer).put_all(&records);
     }
 
+    /// Records that an item of a command has finished.
+    pub fn item_finished(&self, key: &str, index: usize) {
+        self.put(&Record::Item(key.to_owned(), index));
+    }
+
     /// Records the lines that a task has changed in a file of a host.
     pub fn changed(&self, step: &Step, host: &str, difference: &Value) {
         let lines = changes::lines(difference);
@@ -576,6 +580,8 @@ pub struct RecordedRun {
     pub counts: Vec<(String, [u32; 7])>,
     /// Each `rescue` that began or succeeded: how many entries were written before, the host, and which of both.
     rescued: Vec<(usize, String, RescueProgress)>,
+    /// The items of commands that have finished.
+    items: Vec<(String, usize)>,
     seal: Option<[u8; 32]>,
 }
 
@@ -597,6 +603,7 @@ impl RecordedRun {
             refusals: Vec::new(),
             counts: Vec::new(),
             rescued: Vec::new(),
+            items: Vec::new(),
             seal: None,
         };
         let mut begun = false;
@@ -629,6 +636,7 @@ impl RecordedRun {
                     run.end = if interrupted { RunEnd::Interrupted } else { RunEnd::Status(status) };
                     (run.took, run.counts) = (took, counts);
                 }
+                Record::Item(key, index) => run.items.push((key, index)),
                 Record::Seal(seal) => run.seal = Some(seal),
                 Record::Place(place) => run.place = Some(place),
                 Record::Module { place, module } => {
@@ -642,9 +650,9 @@ impl RecordedRun {
         begun.then_some(run)
     }
 
-    /// The results that a resumed run replays: for each host, all results before the first failure that no `rescue`
+    /// The tasks that count as finished: for each host, all before the first failure that no `rescue`
     /// handled. If a `rescue` had only begun, and nothing else failed, it continues.
-    fn replayable(&self) -> HashMap<ResultKey, RecordedResult> {
+    fn finished(&self) -> Vec<&RecordedResult> {
         // for each host: its entries, and the index of each open failure with whether its `rescue` has begun
         let mut hosts: HashMap<&str, (Vec<&RecordedResult>, Vec<(usize, bool)>)> = HashMap::new();
         let mut rescued = self.rescued.iter().peekable();
@@ -665,16 +673,12 @@ impl RecordedRun {
             }
             entries.push(entry);
         }
-        let replayable = |(entries, failures): (Vec<&RecordedResult>, Vec<(usize, bool)>)| {
+        let mut finished = Vec::new();
+        for (entries, failures) in hosts.into_values() {
             let first = failures.first().filter(|_| failures.iter().any(|(_, is_handled)| !is_handled));
-            let end = first.map_or(entries.len(), |(at, _)| *at);
-            entries[..end]
-                .iter()
-                .filter(|entry| entry.kept.is_some())
-                .map(|e| (*e).clone())
-                .collect::<Vec<_>>()
-        };
-        hosts.into_values().flat_map(replayable).map(|entry| (entry.key.clone(), entry)).collect()
+            finished.extend(&entries[..first.map_or(entries.len(), |(at, _)| *at)]);
+        }
+        finished
     }
 }
 
@@ -810,133 +814,6 @@ pub fn find(word: &str) -> Result<RecordedRun, FindError> {
     }
 }
 
-/// The results that a helper has stored, by the keys of their tasks. Empty until the helper has reported them.
-type HelperResults = Arc<tokio::sync::OnceCell<Mutex<HashMap<String, Dict>>>>;
-
-/// The results that a resumed run replays from earlier runs.
-pub struct Resume {
-    /// The ID of the run that is resumed.
-    pub id: String,
-    replayable: HashMap<ResultKey, RecordedResult>,
-    used: AtomicUsize,
-    /// The keys that decrypt the results which helpers have stored.
-    seals: Vec<[u8; 32]>,
-    /// The results that helpers have stored, requested once from each helper.
-    kept: Mutex<Vec<(Weak<Link>, HelperResults)>>,
-}
-
-impl Resume {
-    /// Collects the results to replay from a run, and from the runs that it resumed itself.
-    pub fn of(run: &RecordedRun) -> Arc<Self> {
-        let mut runs = vec![run.replayable()];
-        let mut seals: Vec<[u8; 32]> = run.seal.into_iter().collect();
-        // results of the run before remain valid, even if this run was stopped before it replayed them
-        let mut before = run.asked.resumes.clone();
-        while let Some(run) =
-            before.take().filter(|_| runs.len() < MAX_RESUMED_RUNS).and_then(|id| find(&id).ok())
-        {
-            runs.push(run.replayable());
-            seals.extend(run.seal);
-            before = run.asked.resumes;
-        }
-        let replayable = runs.into_iter().rev().flatten().collect();
-        let (used, kept) = (AtomicUsize::new(0), Mutex::default());
-        Arc::new(Resume { id: run.id.clone(), replayable, used, seals, kept })
-    }
-
-    /// Requests the results that a helper has stored, once for each helper. When this run succeeds, the helper deletes
-    /// the results of the resumed runs, too.
-    pub async fn request_stored_results(&self, link: &Arc<Link>) {
-        self.helper_results(link).await;
-    }
-
-    async fn helper_results(&self, link: &Arc<Link>) -> Option<HelperResults> {
-        if self.seals.is_empty() {
-            return None;
-        }
-        let results = {
-            let mut helpers = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some((_, results)) = helpers.iter().find(|(known, _)| known.as_ptr() == Arc::as_ptr(link))
-            {
-                results.clone()
-            } else {
-                let results = HelperResults::default();
-                helpers.push((Arc::downgrade(link), results.clone()));
-                results
-            }
-        };
-        results.get_or_init(async || Mutex::new(request_results(link, &self.seals).await)).await;
-        Some(results)
-    }
-
-    /// The result of a job that only the host has, because the controller ended before the result arrived. Each result
-    /// is returned once.
-    pub async fn take_helper_result(&self, link: &Arc<Link>, name: &str) -> Option<Dict> {
-        let results = self.helper_results(link).await?;
-        let result = results.get()?.lock().unwrap_or_else(PoisonError::into_inner).remove(name)?;
-        self.used.fetch_add(1, Ordering::Relaxed);
-        Some(result)
-    }
-
-    /// How many results can be replayed.
-    pub fn replayable(&self) -> usize {
-        self.replayable.len()
-    }
-
-    /// How many results have been replayed.
-    pub fn used(&self) -> usize {
-        self.used.load(Ordering::Relaxed)
-    }
-
-    /// The result to replay for this key. `None` if the task has to run again.
-    pub fn result(&self, key: &ResultKey) -> Option<TaskResult> {
-        let entry = self.replayable.get(key)?;
-        let kept = entry.kept.as_ref()?;
-        self.used.fetch_add(1, Ordering::Relaxed);
-        let mut result = match &kept.result {
-            Some(Value::Dict(result)) => (**result).clone(),
-            _ => Dict::new(),
-        };
-        if !result.contains_key("changed") {
-            result.insert("changed", entry.status() == Status::Changed);
-        }
-        let facts = kept.facts.iter().filter_map(|(host, facts)| {
-            let facts = facts.as_dict()?.clone();
-            Some(PlayEffect::Facts { host: Arc::from(host.as_str()), facts })
-        });
-        Some(TaskResult {
-            status: entry.status(),
-            result: Arc::new(result),
-            looped: entry.looped,
-            ignored: entry.ignored,
-            effects: facts.collect(),
-            error: None,
-            delegate: None,
-            notify: kept.notify.clone(),
-            register: kept.register.clone(),
-        })
-    }
-}
-
-/// Requests the results that a helper has stored for these runs. Empty if the helper does not answer in time.
-async fn request_results(link: &Link, seals: &[[u8; 32]]) -> HashMap<String, Dict> {
-    let seals = seals.iter().map(|seal| Value::from(quorate_protocol::hex(seal))).collect::<Vec<_>>();
-    let args = quorate_value::dict! {"seals" => Value::list(seals)};
-    let job = quorate_protocol::Job { module: "_kept".into(), args, ..Default::default() };
-    let Ok(answer) = link.run(job, Vec::new(), Some(KEPT_RESULTS_TIMEOUT)).await else {
-        return HashMap::new();
-    };
-    let entries = answer.get("kept").and_then(Value::as_list).unwrap_or_default();
-    let entry = |entry: &Value| {
-        let entry = entry.as_dict()?;
-        let result = entry.get("result")?.as_dict()?;
-        // some entries only record that a job has begun
-        (!result.contains_key(quorate_protocol::result_store::BEGUN))
-            .then(|| Some((entry.get("name")?.as_str()?.to_owned(), result.clone())))?
-    };
-    entries.iter().filter_map(entry).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -978,7 +855,7 @@ mod tests {
             };
             assert_eq!(run.end, if whole == 9 { RunEnd::Status(2) } else { RunEnd::Killed });
             let places: std::collections::BTreeSet<String> =
-                run.replayable().keys().map(|key| format!("{}@{}", key.host, key.place)).collect();
+                run.finished().iter().map(|entry| format!("{}@{}", entry.host, entry.key.place)).collect();
             let expected: &[&str] = match whole {
                 0..=2 => &[],
                 3..=5 => &["a@p.yml:3"],
@@ -1004,7 +881,8 @@ mod tests {
                 bytes.extend(frames::encode(&postcard::to_allocvec(r).unwrap()));
             }
             let run = RecordedRun::read(&JournalName { at: 5, id: "ab".into() }, &bytes, false).unwrap();
-            let mut places: Vec<String> = run.replayable().keys().map(|key| key.place.clone()).collect();
+            let mut places: Vec<String> =
+                run.finished().iter().map(|entry| entry.key.place.clone()).collect();
             places.sort();
             places.join(" ")
         };
@@ -1038,7 +916,6 @@ mod tests {
         assert_eq!((done.status, done.notify), (Status::Changed, vec!["restart".to_owned()]));
         assert!(resume.result(&key("p.yml:4")).is_none());
         assert!(resume.result(&ResultKey { nth: 1, ..key("p.yml:3") }).is_none());
-        assert_eq!(resume.used(), 1);
     }
 
     #[test]

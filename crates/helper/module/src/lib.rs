@@ -275,9 +275,12 @@ pub fn run_local(job: &Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel)
 }
 
 /// Runs a job and returns its result. Stores the result on the host if [`Job::keep`] is set.
-pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Result<Dict, Panicked> {
+pub fn run(mut job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Result<Dict, Panicked> {
     let module = job.module.clone();
-    let keep = job.keep.clone();
+    let keep = job.keep.take();
+    if let Some(keep) = &keep {
+        quorate_protocol::result_store::store_start(keep);
+    }
     let directory = job.cwd.clone().filter(|_| job.async_.is_none());
     let ended = catch_unwind(AssertUnwindSafe(|| match &directory {
         Some(directory) => {
@@ -292,10 +295,8 @@ pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Res
         }
         result.as_dict().cloned().unwrap_or_default()
     });
-    if let (Some(keep), Ok(result)) = (&keep, &ended)
-        && !result.get("failed").is_some_and(Value::is_truthy)
-    {
-        quorate_protocol::result_store::store(keep, result);
+    if let (Some(keep), Ok(result)) = (&keep, &ended) {
+        quorate_protocol::result_store::store_end(keep, result);
     }
     ended.map_err(|panic| {
         let message = panic

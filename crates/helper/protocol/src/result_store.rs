@@ -12,7 +12,7 @@
 use crate::hex;
 use aes_gcm::aead::{Aead as _, KeyInit as _};
 use aes_gcm::{Aes256Gcm, Nonce};
-use quorate_value::Dict;
+use quorate_value::{Dict, Value, dict};
 use rustix::fs::FlockOperation;
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// A larger result, in bytes, is not stored: a resumed run repeats its task.
+/// A larger result, in bytes, is not stored.
 const MAX_RESULT_BYTES: usize = 1 << 20;
 /// Files older than this are removed.
 const MAX_AGE: Duration = Duration::from_hours(7 * 24);
@@ -41,13 +41,23 @@ const READER_WAIT: Duration = Duration::from_secs(10);
 pub struct StoreRequest {
     /// The run's secret key.
     pub seal: [u8; 32],
-    /// The run's name for the job.
-    pub name: String,
+    /// The run's names for the job.
+    pub names: JobNames,
+}
+
+/// The names of the records about a job.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct JobNames {
+    /// For its result. It depends on the job's arguments.
+    pub result: String,
+    /// Only for a command: for the record that it has [begun](BEGUN) or ended, and whether it has `failed`. It does not depend on the
+    /// arguments, and the record is stored even if the result is too large.
+    pub progress: Option<String>,
 }
 
 impl std::fmt::Debug for StoreRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Keep({})", self.name)
+        write!(f, "Keep({})", self.names.result)
     }
 }
 
@@ -141,9 +151,27 @@ fn remove_old_files(folder: &Path) {
 /// The only key in the record of a job that has begun but not ended.
 pub const BEGUN: &str = "_begun";
 
-/// Stores a result. Errors are ignored: if the result is missing later, the task runs again.
-pub fn store(keep: &StoreRequest, result: &Dict) {
-    let Ok(plain) = postcard::to_allocvec(&(&keep.name, result)) else { return };
+/// Records that a command begins.
+pub fn store_start(keep: &StoreRequest) {
+    if let Some(name) = &keep.names.progress {
+        store(&keep.seal, name, &dict! {BEGUN => true});
+    }
+}
+
+/// Stores the result of a job. A failure is stored only for a command: its task may not count it as one.
+pub fn store_end(keep: &StoreRequest, result: &Dict) {
+    let failed = result.get("failed").is_some_and(Value::is_truthy);
+    if !failed || keep.names.progress.is_some() {
+        store(&keep.seal, &keep.names.result, result);
+    }
+    if let Some(name) = &keep.names.progress {
+        store(&keep.seal, name, &dict! {"failed" => failed});
+    }
+}
+
+/// Stores a record. Errors are ignored.
+fn store(seal: &[u8; 32], name: &str, record: &Dict) {
+    let Ok(plain) = postcard::to_allocvec(&(name, record)) else { return };
     if plain.len() > MAX_RESULT_BYTES {
         return;
     }
@@ -151,12 +179,12 @@ pub fn store(keep: &StoreRequest, result: &Dict) {
     if getrandom::fill(&mut nonce).is_err() {
         return;
     }
-    let Ok(cipher) = Aes256Gcm::new_from_slice(&keep.seal) else { return };
+    let Ok(cipher) = Aes256Gcm::new_from_slice(seal) else { return };
     let Ok(encrypted) = cipher.encrypt(&Nonce::from(nonce), plain.as_slice()) else { return };
     let mut frame = ((NONCE_LENGTH + encrypted.len()) as u32).to_le_bytes().to_vec();
     frame.extend_from_slice(&nonce);
     frame.extend_from_slice(&encrypted);
-    let stem = file_stem(&keep.seal);
+    let stem = file_stem(seal);
     let mut state = state();
     let state = state.get_or_insert_with(State::default);
     if state.open.as_ref().is_none_or(|(open, _)| *open != stem) {
@@ -172,15 +200,17 @@ pub fn store(keep: &StoreRequest, result: &Dict) {
     }
 }
 
-/// Reads the stored names and results of these runs, in no particular order.
+/// Reads the names and records of these runs, in the order of the runs, and those of a helper in the order in which it wrote them.
+/// A job counts as [begun](BEGUN) only while its helper runs.
 pub fn read(seals: &[[u8; 32]]) -> Vec<(String, Dict)> {
     let mut found = Vec::new();
     for seal in seals {
         let stem = file_stem(seal);
         for path in result_files(&stem) {
-            if let Some(bytes) = read_when_complete(&path) {
-                decrypt_records(seal, &bytes, &mut found);
-            }
+            let Some((bytes, is_written)) = read_when_complete(&path) else { continue };
+            let mut records = Vec::new();
+            decrypt_records(seal, &bytes, &mut records);
+            found.extend(records.into_iter().filter(|(_, record)| is_written || !record.contains_key(BEGUN)));
         }
         state().get_or_insert_with(State::default).runs.insert(stem);
     }
@@ -188,18 +218,18 @@ pub fn read(seals: &[[u8; 32]]) -> Vec<(String, Dict)> {
 }
 
 /// Reads a file when the helper that writes it has exited, or after [`READER_WAIT`]: a helper whose controller was
-/// killed first finishes its running jobs.
-fn read_when_complete(path: &Path) -> Option<Vec<u8>> {
+/// killed first finishes its running jobs. Also returns whether that helper still runs.
+fn read_when_complete(path: &Path) -> Option<(Vec<u8>, bool)> {
     let file = File::open(path).ok()?;
     let until = Instant::now() + READER_WAIT;
-    while rustix::fs::flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK)
-        && Instant::now() < until
-    {
+    let is_locked =
+        || rustix::fs::flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK);
+    while is_locked() && Instant::now() < until {
         std::thread::sleep(Duration::from_millis(20));
     }
-    let mut bytes = Vec::new();
+    let (mut bytes, is_written) = (Vec::new(), is_locked());
     file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
-    Some(bytes)
+    Some((bytes, is_written))
 }
 
 /// The paths of all result files with this stem.
@@ -242,7 +272,6 @@ pub fn forget() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_value::{Value, dict};
 
     /// Runs itself in a process whose files can have a few KiB only, like those on a full disk.
     #[test]
@@ -261,10 +290,9 @@ mod tests {
             assert!(output.status.success() && text.contains("1 passed"), "{text}");
             return;
         }
-        let keep = |name: &str| StoreRequest { seal: [3; 32], name: name.into() };
-        store(&keep("first"), &dict! {"rc" => 0i64});
-        store(&keep("large"), &dict! {"stdout" => "x".repeat(100_000)});
-        store(&keep("last"), &dict! {"rc" => 0i64});
+        store(&[3; 32], "first", &dict! {"rc" => 0i64});
+        store(&[3; 32], "large", &dict! {"stdout" => "x".repeat(100_000)});
+        store(&[3; 32], "last", &dict! {"rc" => 0i64});
         // as if this helper had ended: a reader waits for its lock
         state().as_mut().unwrap().open = None;
         let names: Vec<String> = read(&[[3; 32]]).into_iter().map(|(name, _)| name).collect();

@@ -166,6 +166,26 @@ pub fn runs_again(module: &str) -> bool {
     module.ends_with("_facts") || find(module).is_some_and(|action| action.again)
 }
 
+/// Whether each run of the module may have an effect of its own: it runs what the task says, or it is not built in.
+pub fn is_command(module: &str) -> bool {
+    const COMMANDS: [&str; 10] = [
+        "command",
+        "expect",
+        "make",
+        "mysql_query",
+        "postgresql_query",
+        "raw",
+        "reboot",
+        "script",
+        "shell",
+        "uri",
+    ];
+    match quorate_module::catalogue::find(module) {
+        Some(built_in) => COMMANDS.contains(&built_in.spec().name),
+        None => COMMANDS.contains(&module) || !(is_action(module) || runs_again(module)),
+    }
+}
+
 /// Whether the module runs once for all hosts, whatever the task says.
 pub fn runs_once(module: &str) -> bool {
     find(module).is_some_and(|action| action.once)

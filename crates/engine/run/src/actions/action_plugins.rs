@@ -242,6 +242,10 @@ async fn on_host(task: &ActionCall<'_>, kind: &str, request: &Dict) -> ActionRes
             |key: &str| module.spec().all_params().any(|it| it.name == key || it.aliases.contains(&key));
         args.retain(|key, _| key.as_str().is_some_and(is_known));
     }
+    if !matches!(kind, "put" | "fetch") && quorate_playbook::playbook::actions::is_command(short_name(&name))
+    {
+        super::stored_results::refuse_if_finished(task)?;
+    }
     let call = &ActionCall {
         module: short_name(&name).to_owned(),
         module_as_written: name.clone(),

@@ -10,6 +10,7 @@ pub(crate) mod python_modules;
 pub use files::ContentCache;
 pub mod remote;
 pub mod rollback;
+mod stored_results;
 mod synchronize;
 
 use super::Run;

@@ -1,14 +1,12 @@
 //! Runs modules on hosts; also actions that consist mainly of a module or a command: `raw`, `reboot`, `gather_facts`.
 
-use super::{ActionCall, ActionResult};
-use crate::ahead::PipelinedTask;
+use super::{ActionCall, ActionResult, stored_results};
 use crate::compile::plugins::uses_ansible_libraries;
 use crate::task::{TaskFailure, connection_failure};
 use quorate_connect::{Blob, JobError, Link};
 use quorate_module::newer;
 use quorate_playbook::playbook::number;
 use quorate_playbook::settings::release::Change;
-use quorate_protocol::result_store::StoreRequest;
 use quorate_protocol::{AsyncSpec, Job, hex};
 use quorate_system::clock;
 use quorate_value::quote::shell_always;
@@ -226,6 +224,7 @@ async fn run_module(
     if call.scope.view.as_ref().is_some_and(|view| view.needs_others()) {
         return Err(TaskFailure::default());
     }
+    let names = stored_results::names(call, &job);
     if is_foreign {
         let found = match own {
             Some(path) => Some(foreign(call, short, &path).await?),
@@ -254,6 +253,7 @@ async fn run_module(
             quorate_connect::shown_command(call.become_, name)
         ),
     ));
+    job.keep = stored_results::request(call, names.clone());
     let detached = call.async_.filter(|_| !call.check && call.module != "async_status");
     if let (Some(pipelined), None) = (call.pipelined, detached) {
         // Another program's result may set facts or mean a failure, and later tasks may read the controller's files.
@@ -270,14 +270,8 @@ async fn run_module(
             };
             link
         };
-        if let Some(name) = stored_result_name(call, pipelined, &job) {
-            if let Some(resume) = call.run.resume.get()
-                && let Some(result) = resume.take_helper_result(&link, &name).await
-            {
-                return Ok(result);
-            }
-            let seal = call.run.journal.get().and_then(|journal| journal.result_key());
-            job.keep = seal.map(|seal| StoreRequest { seal, name });
+        if let Some(result) = stored_results::earlier_result(call, &link, names.as_ref()).await? {
+            return Ok(result);
         }
         return match pipelined.run(call.run, &link, job, blobs).await {
             Some(result) => result.map_err(|e| run_failure(call, e)),
@@ -288,9 +282,18 @@ async fn run_module(
     let Some((limit, poll)) = detached else {
         return link.run(job, blobs, None).await.map_err(|e| run_failure(call, e));
     };
-    let jid = format!("j{}.{}", rand_digits(), std::process::id());
+    let mut jid = format!("j{}.{}", rand_digits(), std::process::id());
     job.async_ = Some(AsyncSpec { jid: jid.clone(), limit, dir: Some(async_dir.clone()) });
-    let mut started = link.run(job, blobs, None).await.map_err(|e| run_failure(call, e))?;
+    // each status replaces the one before on the host, so a resumed run continues with the last one
+    let keep = job.keep.clone();
+    let mut started = match stored_results::earlier_result(call, &link, names.as_ref()).await? {
+        Some(status) if status.get("finished").is_some_and(Value::is_truthy) => return Ok(status),
+        Some(status) => {
+            jid = status.get("ansible_job_id").map(str_of).unwrap_or_default();
+            status
+        }
+        None => link.run(job, blobs, None).await.map_err(|e| run_failure(call, e))?,
+    };
     if started.get("failed").is_some_and(Value::is_truthy) || poll == 0 {
         started.insert("changed", true);
         return Ok(started);
@@ -306,6 +309,7 @@ async fn run_module(
         tokio::time::sleep(pause).await;
         let status = Job {
             check: false,
+            keep: keep.clone(),
             ..self::job(
                 call,
                 "ansible.builtin.async_status",
@@ -341,29 +345,6 @@ async fn run_module(
             return Err(failure);
         }
     }
-}
-
-/// The name under which a host stores the result of a job, so that a resumed run finds it. It depends on the task, the
-/// item and the job. `None` if the result cannot be used later, or must not be stored.
-fn stored_result_name(call: &ActionCall<'_>, pipelined: &PipelinedTask, job: &Job) -> Option<String> {
-    use sha2::{Digest as _, Sha256};
-    let journal_key = pipelined.journal_key()?;
-    let task = &call.step.task;
-    // with retries, a result belongs to only one of the attempts
-    let has_retries = !task.until.is_empty() || task.retries.is_some();
-    if call.check
-        || call.no_log
-        || has_retries
-        || quorate_playbook::playbook::actions::runs_again(call.step.module())
-    {
-        return None;
-    }
-    let mut digest = Sha256::new();
-    digest.update(format!("{journal_key}\n{}\n{}\n", call.nth, job.module));
-    digest.update(quorate_value::to_json(&Value::dict(job.args.clone())));
-    digest.update(format!("{:?}", job.environment));
-    digest.update(format!("{:?}", call.become_.map(|become_| &become_.user)));
-    Some(hex(&digest.finalize()[..16]))
 }
 
 /// Runs a module of the helper on a machine that may not be that of the call.
@@ -553,6 +534,7 @@ pub(super) async fn raw(call: &ActionCall<'_>) -> ActionResult {
     if call.check {
         return Ok((dict! {"changed" => false, "skipped" => true}, Vec::new()));
     }
+    stored_results::refuse_if_finished(call)?;
     let mut line = String::new();
     for (key, value) in &call.environment {
         line.push_str(&format!("{key}={} ", shell_always(value)));
@@ -785,6 +767,7 @@ pub(super) async fn reboot(call: &ActionCall<'_>) -> ActionResult {
     if call.check {
         return Ok((dict! {"changed" => true, "elapsed" => 0i64, "rebooted" => true}, Vec::new()));
     }
+    stored_results::refuse_if_finished(call)?;
     let seconds = |names: [&str; 2], otherwise: f64| {
         names.iter().find_map(|name| call.args.get(name)).and_then(number).unwrap_or(otherwise)
     };

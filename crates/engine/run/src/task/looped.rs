@@ -267,6 +267,10 @@ impl TaskExecution<'_> {
                 Some(attempt) => attempt,
                 None => execution.item(scope.fork()).await,
             };
+            if self.pipelined.is_some_and(PipelinedTask::is_withdrawn) {
+                break;
+            }
+            execution.record_item(&attempt);
             let breaks = execution.breaks(&scope, &locals, &mut attempt).await;
             self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
             if previous_result.name.is_some() {
@@ -285,6 +289,19 @@ impl TaskExecution<'_> {
             }
         }
         self.finish_loop(scope, &looped, totals).await
+    }
+
+    /// Records that an item of a command has finished. The journal gets a result only for the whole loop.
+    fn record_item(&self, attempt: &Attempt) {
+        let has_finished = matches!(attempt.status, Status::Ok | Status::Changed)
+            || (attempt.status == Status::Failed && attempt.ignored && !attempt.never_began());
+        if has_finished
+            && let Some(journal) = self.run.journal.get()
+            && quorate_playbook::playbook::actions::is_command(self.step.module())
+            && let Some(key) = self.pipelined.and_then(PipelinedTask::journal_key)
+        {
+            journal.item_finished(&key, self.nth);
+        }
     }
 
     /// The result of a loop that has no items, or whose items cannot be rendered.
