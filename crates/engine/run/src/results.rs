@@ -120,7 +120,7 @@ impl Runner {
             // a loop has a false `failed` only if its own result has, as since ansible-core 2.21
             if done.looped && done.result.get("failed") != Some(&Value::Bool(false)) {
                 value.remove("failed");
-                if done.status == Status::Failed {
+                if done.status == Status::Failed || done.result.get("failed").is_some_and(Value::is_truthy) {
                     value.insert("failed", true);
                 }
             }

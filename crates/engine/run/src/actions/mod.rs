@@ -122,9 +122,19 @@ pub(super) async fn permit(call: &ActionCall<'_>) -> Result<Option<Box<dyn Permi
     call.run.supervisor.permit(call).await
 }
 
+/// Marks the failure of a built-in action that `changed_when` and `failed_when` do not judge, until their turn.
+pub(crate) const RAISED: &str = "_ansible_raised";
+
 /// Runs the action, and reports the deprecations in its result.
 pub async fn run(call: &ActionCall<'_>) -> ActionResult {
-    let outcome = dispatch(call).await;
+    let mut outcome = dispatch(call).await;
+    if let Err(failure) = &mut outcome
+        && failure.is_raised
+        && call.scope.dialect() == quorate_template::Dialect::Current
+        && action_plugins::of(call).is_none()
+    {
+        failure.result.insert(RAISED, true);
+    }
     let is_local = call.target.kind == quorate_connect::ConnectionKind::Local;
     let module = call.module.as_str();
     if !call.check && (module.starts_with("etcd_") || module == "fetch" || (is_local && module == "file")) {

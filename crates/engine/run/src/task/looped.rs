@@ -76,6 +76,8 @@ struct Totals {
     has_run: bool,
     has_changed: bool,
     has_failure: bool,
+    /// Whether `failed_when` has found a failure in any item. `None` if it has judged none.
+    verdict: Option<bool>,
     has_unignored_failure: bool,
     has_ignored_failure: bool,
     has_unreachable: bool,
@@ -96,6 +98,7 @@ impl Totals {
         self.has_run |= attempt.status != Status::Skipped;
         self.has_changed |= attempt.status == Status::Changed || is_set(&attempt.result, "changed");
         self.has_failure |= attempt.status == Status::Failed;
+        self.verdict = self.verdict.max(attempt.result.get("failed_when_result").map(Value::is_truthy));
         self.has_unignored_failure |= attempt.status == Status::Failed && !attempt.ignored;
         self.has_ignored_failure |= attempt.status == Status::Failed && attempt.ignored;
         self.has_unreachable |= attempt.status == Status::Unreachable;
@@ -122,6 +125,12 @@ impl Totals {
             Totals { has_unreachable: true, .. } => {
                 (Status::Unreachable, "One or more items failed", Some("unreachable"))
             }
+            // as in ansible-core, items that `failed_when` has not judged do not count beside those that it has
+            Totals { has_failure: true, verdict: Some(false), has_changed, .. } => (
+                if *has_changed { Status::Changed } else { Status::Ok },
+                "One or more items failed",
+                Some("failed"),
+            ),
             Totals { has_failure: true, .. } => (Status::Failed, "One or more items failed", Some("failed")),
             Totals { has_run: false, .. } => (Status::Skipped, "All items skipped", None),
             Totals { has_changed: true, .. } => (Status::Changed, "All items completed", None),
@@ -482,6 +491,8 @@ impl TaskExecution<'_> {
         for name in looped.index_var.iter().chain([&looped.var]) {
             scope.locals.remove(name);
         }
+        // Quorate's own roles stop at any item that has failed
+        totals.verdict = totals.verdict.filter(|_| !scope.is_of_quorate());
         let (status, mut result) = totals.result();
         if scope.follows(Change::ResultKeys) {
             with_newer_keys(&mut result, status);

@@ -15,6 +15,8 @@ pub struct TaskFailure {
     pub links: Vec<(String, Span)>,
     /// Whether the host could not be reached.
     pub unreachable: bool,
+    /// Whether ansible-core raises it instead of returning a result, so that `failed_when` does not apply.
+    pub is_raised: bool,
     /// Advice.
     pub help: Option<String>,
     /// The kind of failure.
@@ -34,6 +36,7 @@ impl TaskFailure {
         TaskFailure {
             result: dict! {"msg" => message, "failed" => true, "changed" => false},
             links: all,
+            is_raised: true,
             ..TaskFailure::default()
         }
     }
@@ -269,6 +272,7 @@ pub fn connection_failure(step: &Step, error: &ConnectError) -> TaskFailure {
             result: dict! {"changed" => false, "unreachable" => true, "msg" => &text},
             links: vec![(text, step.task.span)],
             unreachable: true,
+            is_raised: false,
             help: error.help.clone(),
             cause: Some(error.stage.into()),
         }
@@ -278,6 +282,7 @@ pub fn connection_failure(step: &Step, error: &ConnectError) -> TaskFailure {
             result: dict! {"changed" => false, "failed" => true, "msg" => &text},
             links: vec![(text, step.task.span)],
             unreachable: false,
+            is_raised: false,
             help: error.help.clone(),
             cause: Some(error.stage.into()),
         }

@@ -61,6 +61,9 @@ impl TaskExecution<'_> {
 
     /// Returns the attempt after `changed_when` and `failed_when` have been applied.
     pub(super) async fn judged(&self, scope: &TaskScope, mut attempt: Attempt) -> Attempt {
+        if attempt.result.remove(actions::RAISED).is_some() {
+            return attempt;
+        }
         let task = &self.step.task;
         if task.changed_when.is_none() && task.failed_when.as_ref().is_none_or(Vec::is_empty) {
             self.verdict(scope, &mut attempt);
