@@ -354,6 +354,7 @@ impl Loader {
 
 /// The name of the installed collection that contains a file.
 fn collection_of(file: &Path) -> Option<String> {
+    let file = crate::without_detours(std::path::absolute(file).ok()?);
     let mut parts = file.iter().skip_while(|part| *part != "ansible_collections").skip(1);
     let name = format!("{}.{}", parts.next()?.to_str()?, parts.next()?.to_str()?);
     parts.next().map(|_| name)
