@@ -3,7 +3,7 @@
 
 use crate::error::{Error, Result};
 use crate::eval::{MAX_TEXT, check_size};
-use fancy_regex::Regex;
+use fancy_regex::{Regex, RegexBuilder};
 use quorate_value::pattern::{Dollar, translate};
 use quorate_value::str_repr;
 use quorate_value::substitution::{self, Groups, Replacement};
@@ -41,10 +41,15 @@ struct Key {
     flags: PatternFlags,
     anchored: bool,
     newline: bool,
+    steps: usize,
 }
 
 /// Maximum number of compiled patterns per thread.
 const MAX_CACHED: usize = 500;
+
+/// How often a search may backtrack: for each byte of its text, and at least.
+const STEPS_PER_BYTE: usize = 100;
+const MIN_STEPS: usize = 1_000_000;
 
 thread_local! {
     static COMPILED: RefCell<HashMap<Key, Rc<Pattern>>> = RefCell::default();
@@ -54,7 +59,9 @@ thread_local! {
 pub(crate) fn compile(pattern: &str, flags: PatternFlags, anchored: bool, text: &str) -> Result<Rc<Pattern>> {
     // only text that ends with a newline needs the slower form of `$`
     let newline = text.ends_with('\n') && pattern.contains('$');
-    let key = Key { pattern: pattern.to_owned(), flags, anchored, newline };
+    // the limit ends a search that would take for ever, but each position at which a match is tried counts, too
+    let steps = (text.len().next_power_of_two().saturating_mul(STEPS_PER_BYTE)).max(MIN_STEPS);
+    let key = Key { pattern: pattern.to_owned(), flags, anchored, newline, steps };
     if let Some(found) = COMPILED.with_borrow(|cache| cache.get(&key).cloned()) {
         return Ok(found);
     }
@@ -75,7 +82,7 @@ pub(crate) fn compile(pattern: &str, flags: PatternFlags, anchored: bool, text: 
     if anchored {
         translated.push(')');
     }
-    let regex = Regex::new(&translated).map_err(|error| {
+    let regex = RegexBuilder::new(&translated).backtrack_limit(steps).build().map_err(|error| {
         Error::runtime(format!("Invalid regular expression {}: {error}", str_repr(pattern)))
     })?;
     let compiled = Rc::new(Pattern { regex });
@@ -151,6 +158,12 @@ mod tests {
     fn sub(pattern: &str, replacement: &str, text: &str) -> String {
         let compiled = compile(pattern, PatternFlags::default(), false, text).unwrap();
         compiled.replace(text, replacement, 0).unwrap().0
+    }
+
+    #[test]
+    fn look_around_works_on_large_text() {
+        let text = "a".repeat(1_300_000) + "bc";
+        assert!(sub("(?<=a)b(?=c)|(?=x)y", "-", &text).ends_with("a-c"));
     }
 
     #[test]

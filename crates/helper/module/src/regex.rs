@@ -52,7 +52,14 @@ impl From<RegexError> for Failure {
 
 /// A compiled pattern.
 #[derive(Debug, Clone)]
-pub struct Regex(fancy_regex::Regex);
+pub struct Regex {
+    usual: fancy_regex::Regex,
+    /// The same without a limit on backtracking, which also counts each position at which a match is tried.
+    for_large_text: std::sync::OnceLock<Option<Box<fancy_regex::Regex>>>,
+}
+
+/// Up to this size of a text in bytes, a search that backtracks too often is an error.
+const SMALL_TEXT: usize = 100_000;
 
 /// One match: byte offsets and text of its groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,13 +131,22 @@ impl Regex {
         fancy_regex::RegexBuilder::new(&format!("{global}{translated}"))
             .backtrack_limit(10_000_000)
             .build()
-            .map(Regex)
+            .map(|usual| Regex { usual, for_large_text: std::sync::OnceLock::new() })
             .map_err(|error| wrong(error.to_string()))
+    }
+
+    fn for_text(&self, text: &str) -> &fancy_regex::Regex {
+        if text.len() <= SMALL_TEXT {
+            return &self.usual;
+        }
+        let build =
+            || fancy_regex::RegexBuilder::new(self.usual.as_str()).backtrack_limit(usize::MAX).build().ok();
+        self.for_large_text.get_or_init(|| build().map(Box::new)).as_deref().unwrap_or(&self.usual)
     }
 
     /// The first match at or after `from`.
     pub fn search_from(&self, text: &str, from: usize) -> Result<Option<RegexMatch>, RegexError> {
-        let found = self.0.captures_from_pos(text, from)?;
+        let found = self.for_text(text).captures_from_pos(text, from)?;
         Ok(found.map(|captures| self.to_match(&captures)))
     }
 
@@ -141,7 +157,7 @@ impl Regex {
 
     /// Whether the pattern matches anywhere.
     pub fn found_in(&self, text: &str) -> Result<bool, RegexError> {
-        Ok(self.0.is_match(text)?)
+        Ok(self.for_text(text).is_match(text)?)
     }
 
     /// `re.match`: whether the pattern matches at the start of the text.
@@ -157,7 +173,7 @@ impl Regex {
                 .map(|group| group.map(|group| (group.start(), group.end(), group.as_str().to_owned())))
                 .collect(),
             names: self
-                .0
+                .usual
                 .capture_names()
                 .enumerate()
                 .filter_map(|(number, name)| name.map(|name| (name.to_owned(), number)))
@@ -167,9 +183,9 @@ impl Regex {
 
     /// `re.subn`: replaces all matches with the expanded template. Returns the text and the number of matches.
     pub fn substitute(&self, template: &str, text: &str) -> Result<(String, usize), RegexError> {
-        let names: Vec<_> = self.0.capture_names().collect();
+        let names: Vec<_> = self.usual.capture_names().collect();
         let search = |from| -> Result<Option<Groups>, RegexError> {
-            let Some(captures) = self.0.captures_from_pos(text, from)? else { return Ok(None) };
+            let Some(captures) = self.for_text(text).captures_from_pos(text, from)? else { return Ok(None) };
             Ok(Some(captures.iter().map(|group| group.map(|group| (group.start(), group.end()))).collect()))
         };
         Replacement::new(template, &names)?.substitute(text, substitution::matches(text, search), |_| Ok(()))
@@ -184,6 +200,14 @@ mod tests {
 
     fn sub(pattern: &str, template: &str, text: &str) -> String {
         Regex::new(pattern, LINES).unwrap().substitute(template, text).unwrap().0
+    }
+
+    #[test]
+    fn look_around_works_on_large_text() {
+        let text = "a".repeat(1_000_000) + "bc";
+        // eleven steps back at each position
+        let pattern = "(?=b)b|(?=d)d|(?=e)e|(?=f)f|(?=g)g|(?=h)h|(?=i)i|(?=j)j|(?=k)k|(?=l)l|(?=m)m";
+        assert!(sub(pattern, "-", &text).ends_with("a-c"));
     }
 
     #[test]
