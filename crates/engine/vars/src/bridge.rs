@@ -90,7 +90,7 @@ pub fn from_line(line: &str) -> std::io::Result<Dict> {
                     }
                 };
                 let hide = |(key, value): (&Key, &Value)| match key.as_str() {
-                    Some("failed" | "printed") => (key.clone(), without_secrets(value, &short)),
+                    Some("failed" | "printed" | "warnings") => (key.clone(), without_secrets(value, &short)),
                     _ => (key.clone(), value.map_text(&mark)),
                 };
                 answer = answer.iter().map(hide).collect();

@@ -2,15 +2,18 @@
 # In: one line of JSON for each request, on standard input. Out: one line for each answer. While a plug-in runs, it can
 # request variables with {"ask": [name, ...]} and {"names": [...]}, and a template with {"render": text, "with": {...}};
 # the next line on standard input is the answer.
+# The answer has the "warnings" of the plug-in.
 # Exit status 3: this ansible-core does not support it.
 import contextlib
+import io
 import json
 import os
+import re
 import sys
 from collections.abc import Iterator
 from typing import Any
 
-from values import find_collections, from_wire, marked, to_line
+from values import find_collections, from_wire, marked, to_line, to_wire
 
 answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
 os.dup2(2, 1)  # the output of plug-ins must not get between the answers
@@ -229,14 +232,22 @@ def documented_options(question: dict[str, Any]) -> Any:
     return path and get_docstring(path, loader.fragment_loader)[0]["options"]
 
 
+def answer_to(question: dict[str, Any]) -> Any:
+    if question["do"] == "find":
+        return load_plugin(question) is not None
+    if question["do"] == "options":
+        return documented_options(question)
+    # of the result of a test, only its truth counts
+    return to_wire(run(question), strict=question["kind"] != "test")
+
+
 for line in sys.stdin:
-    question = json.loads(line, object_hook=from_wire)
+    printed = io.StringIO()
     try:
-        if question["do"] == "find":
-            say({"value": load_plugin(question) is not None})
-        elif question["do"] == "options":
-            say({"value": documented_options(question)})
-        else:
-            say({"value": run(question)})
+        with contextlib.redirect_stderr(printed):
+            answer = {"value": to_wire(answer_to(json.loads(line, object_hook=from_wire)))}
     except Exception as problem:  # noqa: BLE001 (plug-ins can raise any exception)
-        say({"failed": str(problem) or type(problem).__name__})
+        answer = {"failed": str(problem) or type(problem).__name__}
+    plain = re.sub(r"\x1b\[[0-9;]*m", "", printed.getvalue())
+    warnings = re.split(r"(?m)^\[(?:DEPRECATION )?WARNING\]: ", plain)[1:]
+    say({**answer, "warnings": [" ".join(text.split()) for text in warnings]})

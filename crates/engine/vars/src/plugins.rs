@@ -172,6 +172,10 @@ impl Plugins {
 fn call(process: &mut Bridge, mut line: Dict, caller: Option<&dyn Caller>) -> std::io::Result<Result<Value>> {
     loop {
         let answer = process.exchange(line)?;
+        for warning in answer.get("warnings").and_then(Value::as_list).unwrap_or_default() {
+            quorate_playbook::secrets::register_shown(warning);
+            quorate_report::display::warning(&quorate_value::str_of(warning));
+        }
         if let Some(value) = answer.get("value") {
             return Ok(Ok(value.clone()));
         }

@@ -3,7 +3,7 @@ import datetime
 import importlib
 import json
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, MappingView, Sequence, Set
 from typing import Any, TextIO
 
 from ansible import release, template
@@ -61,7 +61,8 @@ def to_line(message: dict[str, Any]) -> str:
     return json.dumps({**to_wire(message), "secrets": list(new_secrets()), "core": release.__version__})
 
 
-def to_wire(value: Any) -> Any:
+def to_wire(value: Any, strict: bool = False) -> Any:
+    """With `strict`, an object that is no data is an error: as text or as a list, it would compare and iterate differently."""
     if value is None or isinstance(value, (str, int, float)):
         return value
     if isinstance(value, (bytes, bytearray)):
@@ -70,9 +71,13 @@ def to_wire(value: Any) -> Any:
         return {"__quorate_date": value.isoformat()}
     if isinstance(value, Mapping):
         if all(isinstance(key, str) for key in value):
-            return {key: to_wire(item) for key, item in value.items()}
-        return {"__quorate_pairs": to_wire(value.items())}
-    return [to_wire(item) for item in value] if isinstance(value, Iterable) else str(value)
+            return {key: to_wire(item, strict) for key, item in value.items()}
+        return {"__quorate_pairs": to_wire(value.items(), strict)}
+    kind = type(value)
+    is_data = isinstance(value, (Sequence, Set, Iterator, MappingView, datetime.time)) or kind.__module__.startswith("ansible.")
+    if strict and not is_data:
+        raise TypeError(f"the plug-in returns an object of the type '{kind.__name__}'; let it return text, a number, a list or a mapping")
+    return [to_wire(item, strict) for item in value] if isinstance(value, Iterable) else str(value)
 
 
 def from_wire(entries: dict[str, Any]) -> Any:
