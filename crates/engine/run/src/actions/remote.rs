@@ -6,7 +6,7 @@ use crate::task::{TaskFailure, connection_failure};
 use quorate_connect::{Blob, JobError, Link};
 use quorate_module::newer;
 use quorate_playbook::playbook::number;
-use quorate_playbook::settings::release::Change;
+use quorate_playbook::settings::release::{Change, Release};
 use quorate_protocol::{AsyncSpec, Job, hex};
 use quorate_system::clock;
 use quorate_value::quote::shell_always;
@@ -242,6 +242,7 @@ async fn run_module(
         };
         let given = std::mem::replace(&mut job.args, program);
         job.args.insert("_arguments", given);
+        job.args.insert("_version", call.run.shared.settings.release.unwrap_or(Release::USUAL).full());
         job.module = "quorate_foreign".into();
         blobs.push(blob);
     }

@@ -31,6 +31,7 @@ static SPEC: Spec =
         .params(&[
             Param::str("_content").hidden().doc("Hash of the program; set by the controller."),
             Param::str("_name").hidden().doc("The module's name; set by the controller."),
+            Param::str("_version").hidden().doc("`ansible_version.full`; set by the controller."),
             Param::raw("_arguments").hidden().doc("The task's arguments; set by the controller."),
         ])
         .check(CheckSupport::Full)
@@ -52,6 +53,7 @@ impl Module for Foreign {
             ("_ansible_verbosity", Value::Int(i64::from(ctx.verbosity))),
             ("_ansible_debug", Value::Bool(false)),
             ("_ansible_module_name", Value::from(name.as_str())),
+            ("_ansible_version", Value::from(args.text("_version"))),
         ] {
             module_args.insert(key, value);
         }

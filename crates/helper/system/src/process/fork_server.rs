@@ -2,10 +2,10 @@
 //!
 //! Its standard input is a socket, and numbers on it have four bytes, the lowest first. The server begins with its own
 //! process ID. A request is a length, which carries the three standard files of the new process, and so many bytes. The
-//! server answers with the ID of that process, which leads a group, and later with its status of `waitpid`. It exits to
+//! server answers with the ID of a new group that has that process, and later with its status of `waitpid`. It exits to
 //! refuse a request, and when the socket is closed.
 //!
-//! **Invariant:** the new process gets its input only after its ID has arrived. So a refused request has had no effect.
+//! **Invariant:** the new process gets its input only after that ID has arrived. So a refused request has had no effect.
 
 use super::{Cancel, Command, CommandFailure, Output, Pipes, start};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};

@@ -18,6 +18,7 @@ import struct
 import sys
 import time
 import zipfile
+from collections.abc import Iterator
 from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 
@@ -26,6 +27,8 @@ ARGUMENTS = "_quorate_arguments"
 # The files of the archives have paths below this one, which cannot exist.
 ROOT = "/dev/null/ansible_payload.zip"
 IMPORTED = ["base64", "datetime", "json", "pathlib", "pkgutil", "runpy", "shutil", "tempfile", "ansible.module_utils.basic"]
+# Code that reads the archive as files needs the real one, which only a script unpacks.
+NEEDS_ARCHIVE = re.compile(rb"importlib[._]resources|from importlib import .*resources|pkg_resources|zipimport")
 # A process reads these only once.
 SYSTEM_FILES = ["/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/usr/lib/locale", "/usr/lib/locale/locale-archive"]
 
@@ -68,6 +71,9 @@ class Program:
         with zipfile.ZipFile(io.BytesIO(binascii.a2b_base64(encoded))) as archive:
             self.files = {name: archive.read(name) for name in archive.namelist()}
 
+        if any(NEEDS_ARCHIVE.search(content) for content in self.files.values()):
+            raise ImportError("the module needs its archive")
+
         self.sources: dict[str, Source] = {}
         for name, content in self.files.items():
             if name.endswith(".py"):
@@ -100,6 +106,34 @@ class Importer:
         if source.path.endswith("/__init__.py"):
             spec.submodule_search_locations = [os.path.dirname(source.path)]
         return spec
+
+
+class Folder:
+    """Lists the modules of a package of the present program, for `pkgutil`."""
+
+    def __init__(self, path: str) -> None:
+        if not path.startswith(ROOT):
+            raise ImportError("not in the archive")
+        self.package = os.path.relpath(path, ROOT).replace("/", ".")
+
+    def find_spec(self, name: str, _target: object = None) -> ModuleSpec | None:
+        return Importer.find_spec(name)
+
+    def iter_modules(self, prefix: str = "") -> Iterator[tuple[str, bool]]:
+        for name, source in sorted(Importer.program.sources.items()):
+            package, _, own = name.rpartition(".")
+            if package == self.package:
+                yield prefix + own, source.path.endswith("/__init__.py")
+
+
+def new_group() -> int:
+    """A process group whose leader has exited, so that a task in it may call `setsid`. It exists until the leader is waited for."""
+    leader = os.fork()
+    if leader == 0:
+        os.setpgid(0, 0)
+        os._exit(0)
+    os.waitid(os.P_PID, leader, os.WEXITED | os.WNOWAIT)
+    return leader
 
 
 def installation(paths: list[str]) -> list[tuple[int, int] | None]:
@@ -150,6 +184,7 @@ def serve() -> tuple[bytes, list[int]]:
         Importer.program = programs[name] = programs.get(name) or Program(text)
         if Importer not in sys.meta_path:
             sys.meta_path.insert(0, Importer)
+            sys.path_hooks.insert(0, Folder)  # type: ignore[arg-type]
         if text:
             if not Importer.program.fits_imports():
                 raise ImportError("the module has other libraries")
@@ -158,16 +193,18 @@ def serve() -> tuple[bytes, list[int]]:
             # A task's collections and its exit need not visit what exists now.
             gc.freeze()
 
+        group = new_group()
         pid = os.fork()
         if pid == 0:
             helper.close()
             return directory, files
 
-        os.setpgid(pid, pid)
+        os.setpgid(pid, group)
         for file in files:
             os.close(file)
-        helper.sendall(struct.pack("<i", pid))
+        helper.sendall(struct.pack("<i", group))
         status = os.waitpid(pid, 0)[1]
+        os.waitpid(group, 0)
         helper.sendall(struct.pack("<i", status))
 
 
