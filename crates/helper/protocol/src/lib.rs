@@ -182,7 +182,7 @@ pub struct Job {
     pub largest_diff: Option<u64>,
     /// The task's `environment`.
     pub environment: Vec<(String, String)>,
-    /// The task's `no_log`: nothing about the task may be written to logs or files on the host.
+    /// The task's `no_log`: nothing about the task may be written to logs or files on the host, except as `keep` asks.
     pub no_log: bool,
     /// The number of `-v` options.
     pub verbosity: u8,
