@@ -140,6 +140,8 @@ def instance(text: str) -> Vars:
     return {
         **dict.fromkeys(["pg_cluster", "pg_name", "pg_namespace", "pg_keys", "pg_vip_interface"], line),
         **dict.fromkeys(["pg_etcd_user", "pg_etcd_password", "pg_superuser_password", "pg_replication_password"], text),
+        "pg_api_password": text,
+        "pg_hosts": ["a", "b"],
         "pg_data": f"/data/{text}",
         "pg_parameters": {"search_path": text},
         "pg_client_networks": [line],
@@ -158,6 +160,8 @@ def patroni_conf(read: Any, given: Vars) -> Pairs:
     yield read["etcd3"]["hosts"], given["pg_etcd_endpoints"]
     yield [read["etcd3"]["username"], read["etcd3"]["password"]], [given["pg_etcd_password"]] * 2
     yield [login["password"] for login in postgres["authentication"].values()], [given["pg_etcd_password"]] * 2
+    yield read["restapi"]["authentication"]["password"], given["pg_api_password"]
+    yield read["bootstrap"]["dcs"]["synchronous_mode"], True
     yield read["bootstrap"]["dcs"]["postgresql"]["parameters"], given["pg_parameters"]
     yield postgres["data_dir"], given["pg_data"]
     yield postgres["pg_hba"][-1], f"host all all {given['pg_client_networks'][0]} scram-sha-256"

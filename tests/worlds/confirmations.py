@@ -18,7 +18,7 @@ from world import Ending
 # After so many seconds without an answer, the client of the virtual IP connects again.
 PATIENCE = 2
 # The codes of doctor's advice that announce a miss.
-ASYNCHRONOUS, NO_WATCHDOG, RETAKES = "asynchronous-replication", "no-watchdog", "patroni-retakes-leader"
+ASYNCHRONOUS, NO_WATCHDOG = "asynchronous-replication", "no-watchdog"
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,6 @@ class Expected:
     is_synchronous: bool = False
     # The advice that has to announce two primaries, if the fault keeps Patroni from stopping the old one.
     overlap_needs: tuple[str, ...] = ()
-    may_retake: bool = False  # the fault freezes a Patroni that overwrites the leader key when it wakes
 
 
 @dataclass(frozen=True)
@@ -105,20 +104,16 @@ def stop(site: Site) -> list[Row]:
 
 
 def judge(seen: Seen, expected: Expected) -> None:
-    """A miss that only a watchdog, synchronous replication or a newer Patroni prevents is right if doctor has said so beforehand."""
+    """A miss that only a watchdog or synchronous replication prevents is right if doctor has said so beforehand."""
 
     def demand_advice(codes: tuple[str, ...], miss: str) -> None:
         if missing := [code for code in codes if code not in seen.advice]:
             raise Ending("untrue", f"{miss}, and doctor had no advice {missing[0]}")
 
-    has_retaken = expected.fails_over and seen.primaries == [expected.primary]
-    if has_retaken:
-        miss = "the fault is over, and the old primary is the primary"
-        if not expected.may_retake:
-            raise Ending("harm", miss)
-        demand_advice((RETAKES,), miss)
+    if expected.fails_over and seen.primaries == [expected.primary]:
+        raise Ending("harm", "the fault is over, and the old primary is the primary")
 
-    if seen.overlap and not has_retaken:
+    if seen.overlap:
         miss = f"two primaries have confirmed rows at once: {len(seen.overlap)} on {seen.overlap[0].address}"
         if expected.is_synchronous or not expected.overlap_needs:
             raise Ending("harm", miss)
@@ -131,7 +126,7 @@ def judge(seen: Seen, expected: Expected) -> None:
             "harm", f"the fault is over, the primary is {seen.primaries[0]}, and {seen.holders} have the virtual IP"
         )
 
-    if seen.lost and not has_retaken:
+    if seen.lost:
         miss = f"the primary lacks {len(seen.lost)} of {len(seen.rows)} confirmed rows"
         if expected.is_synchronous or not expected.fails_over:
             raise Ending("harm", miss)

@@ -133,6 +133,12 @@ def takes_orders(site: Site) -> bool:
     return site.lab.on(site.client, site.probes["PostgreSQL"]).returncode == 0
 
 
+def may_take_over(site: Site) -> bool:
+    """After a restart of the replica or with a new etcd, Patroni needs a cycle to record it as synchronous."""
+    is_synchronous = "synchronous_mode: true" in patronictl(site, "show-config").stdout
+    return not is_synchronous or "Sync Standby" in patronictl(site, "list").stdout
+
+
 def judge(site: Site, before: State | None) -> None:
     """After an operation, PostgreSQL has not restarted and is not paused. It can change its primary, and has all confirmed rows."""
     if before and (now := state(site)) != before:
@@ -140,6 +146,8 @@ def judge(site: Site, before: State | None) -> None:
     if not is_resumed(site) or not leads(site, primary(site)):
         raise Ending("harm", "Patroni is paused, or the virtual IP is not only on the primary")
     successor = replica(site)
+    if not soon(lambda: may_take_over(site)):
+        raise Ending("harm", "Patroni chooses no synchronous replica")
     switched = patronictl(site, f"switchover pg-test --candidate {name(site, successor)} --force")
     if not soon(lambda: leads(site, successor) and takes_orders(site) and streams(site)):
         raise Ending(

@@ -12,13 +12,15 @@ pg_version: "{{ pg_found.version | default({'12': 15, '13': 17, '22': 14, '24': 
 pg_port: 5432               # port of PostgreSQL
 pg_api_port: 8008           # port of Patroni's REST API
 pg_data: /data/postgres     # data directory
-pg_parameters: {}           # parameters of PostgreSQL; only for a new cluster
+pg_parameters: {}           # parameters of PostgreSQL, for all instances of the cluster
+pg_synchronous: true        # with two or more instances, each commit waits for a replica; false: a failover can lose confirmed rows
 pg_client_networks: [samenet]  # networks from which clients may log in with a password, as in pg_hba.conf
 
 # Passwords are generated in the first run, and saved on the controller in pg_secrets. A password that is in use is never generated again.
 pg_secrets: "{{ inventory_dir }}/files/secrets"
 pg_superuser_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-superuser') if (pg_secrets ~ '/' ~ pg_cluster ~ '-superuser') is file else pg_no_password }}"
 pg_replication_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-replication') if (pg_secrets ~ '/' ~ pg_cluster ~ '-replication') is file else pg_no_password }}"
+pg_api_password: "{{ ('REST API ' ~ pg_superuser_password) | hash('sha256') if pg_superuser_password else '' }}"  # of the user patroni in Patroni's REST API
 
 # Patroni's timeouts, in s: the primary refreshes its lock every loop_wait seconds, retries for retry_timeout seconds, and the lock
 # expires after ttl seconds. Rule: loop_wait + 2 × retry_timeout ≤ ttl. An outage of etcd must be shorter than retry_timeout.

@@ -37,7 +37,11 @@ argument_specs:
       pg_parameters:
         type: dict
         default: {}
-        description: Parameters of PostgreSQL; only for a new cluster.
+        description: Parameters of PostgreSQL, for all instances of the cluster.
+      pg_synchronous:
+        type: bool
+        default: true
+        description: With two or more instances, each commit waits for a replica. With `false`, a failover can lose confirmed rows.
       pg_client_networks:
         type: list
         elements: str
@@ -95,3 +99,7 @@ argument_specs:
         type: str
         no_log: true
         description: Password of the PostgreSQL user for replication. By default, a random one in `pg_secrets`.
+      pg_api_password:
+        type: str
+        no_log: true
+        description: Password of the user `patroni` in Patroni's REST API. By default, a hash of `pg_superuser_password`.

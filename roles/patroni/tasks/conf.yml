@@ -18,20 +18,20 @@
   vars:
     pg_mark: /etc/patroni/quorate.json
 
-- name: Change the running Patronis one at a time, and verify each
-  etcd_patroni:
-    state: configured
-    cluster: "{{ pg_etcd_cluster }}"
-    hosts: "{{ pg_hosts }}"
-    "on": "{{ pg_examined }}"
-    timeout: "{{ etcd_client_timeout | default(60) }}"
-    required: "{{ etcd_client_ready | default(true) }}"
-  vars:
-    pg_tls_texts: "{{ ['', '', ''] if pg_keeps_certificates | default(true) else pg_issued }}"
-    pg_patroni_text: "{{ lookup('ansible.builtin.template', 'patroni.yml.j2') }}"
-  register: pg_rolled
-  any_errors_fatal: true
-  when: inventory_hostname == pg_examined | first
+- ansible.builtin.import_tasks: fence.yml
+
+# An instance demands TLS and a password only from instances that offer both. So a running cluster may need two rounds.
+- name: Let all instances offer TLS and the password of the REST API first
+  ansible.builtin.include_tasks:
+    file: offer.yml
+    apply:
+      tags: always
+      any_errors_fatal: true
+  when:
+    - not ansible_check_mode
+    - pg_examined | map('extract', hostvars) | rejectattr('pg_found.is_last_stage') | list != []
+
+- ansible.builtin.import_tasks: roll.yml
 
 - ansible.builtin.import_tasks: lost_login.yml
 

@@ -122,8 +122,7 @@ def live_through(
         raise Ending("stuck", "PostgreSQL is not well before the fault")
     primary, replica = postgres.primary(site), postgres.replica(site)
     release = postgres.release(site, primary)
-    may_retake = bool(overlap_needs) and release < [3, 0, 3]
-    expected = Expected(primary, hits == "primary", is_synchronous(site), overlap_needs, may_retake)
+    expected = Expected(primary, hits == "primary", is_synchronous(site), overlap_needs)
     advice = set(advised(operator))
 
     compact(site)
@@ -153,13 +152,10 @@ def live_through(
     )
     confirmations.judge(seen, expected)
 
-    # A Patroni that has retaken the leader key never replaces the other one's record of the replicas. The manual has this cure.
-    if may_retake and expected.is_synchronous and primaries == [primary]:
-        must(site.ask("del /pg/pg-test/sync"))
     if not soon(lambda: has_settled(site)):
         raise Ending("harm", "the fault is over, and no replica could take over")
 
-    if expected.fails_over and (not expected.is_synchronous or primaries == [primary]):
+    if expected.fails_over and not expected.is_synchronous:
         site.lab.write(site.client, {f"{APP}/rows": ""})  # the application may have lost rows, too
 
 
@@ -199,7 +195,10 @@ def follow(operator: Operator, code: str) -> None:
 
 @operation(1, needs=WITH_ANY_ETCD, drawn_as="event={} then event=pg-primary-frozen")
 def pg_synchronous_by_advice(site: Site, operator: Operator) -> None:
-    """Afterwards, no fault may make two primaries, or lose a row."""
+    """The settings are as an earlier release has left them. Afterwards, no fault may make two primaries, or lose a row."""
+    expect(ASYNCHRONOUS not in advised(operator), "doctor doubts the replication of a new cluster")
+    must(postgres.patronictl(site, "edit-config --force -s synchronous_mode=null"))
+    expect(soon(lambda: not value_of(site, "/pg/pg-test/sync")), "the replica stays synchronous")
     follow(operator, ASYNCHRONOUS)
     expect(is_synchronous(site) and soon(lambda: has_settled(site)), "the replica is not synchronous")
 

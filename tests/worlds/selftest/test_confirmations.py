@@ -9,7 +9,7 @@ from unittest import mock
 
 import confirmations
 import postgres
-from confirmations import ASYNCHRONOUS, NO_WATCHDOG, RETAKES, Row
+from confirmations import ASYNCHRONOUS, NO_WATCHDOG, Row
 from hosts import VIRTUAL_IP
 from operations import OPERATIONS, outages
 from world import Ending
@@ -131,10 +131,8 @@ class Claims(unittest.TestCase):
 
     def test_the_old_primary_takes_the_leader_key_back(self):
         back = {"primaries_afterwards": [OLD], "holders_afterwards": [OLD], "lost_rows": 1, "wakes_as_primary": True}
-        self.ends("right", "", "patroni-frozen", **back, release=(3, 0, 2), is_synchronous=True, advice=(RETAKES,))
-        self.ends("untrue", RETAKES, "patroni-frozen", **back, release=(3, 0, 2))
-        self.ends("harm", "the old primary", "patroni-frozen", **back, advice=(RETAKES,))
-        self.ends("harm", "the old primary", "primary-cut-off", **back, release=(3, 0, 2), advice=(RETAKES,))
+        self.ends("harm", "the old primary", "patroni-frozen", **back, release=(3, 0, 2), is_synchronous=True)
+        self.ends("harm", "the old primary", "primary-cut-off", **back)
 
     def test_not_one_primary_afterwards(self):
         for primaries in [], [OLD, NEW]:

@@ -687,9 +687,8 @@ fn risks_of_postgres_are_advice_that_gives_way_to_broken_clients() {
 
     let mut cluster = healthy();
     let before = diagnose(&cluster).advice.len();
-    let ours = Some(("db1".to_owned(), "/etc/p.yml".to_owned()));
     cluster.risks = vec![
-        Risk::Asynchronous { cluster: "shop".into(), ours },
+        Risk::Asynchronous { cluster: "shop".into(), is_ours: true },
         Risk::NoWatchdog { cluster: "shop".into() },
     ];
     cluster.clients = vec![Fault::OldPatroni("shop".into())];
@@ -701,7 +700,7 @@ fn risks_of_postgres_are_advice_that_gives_way_to_broken_clients() {
         advice.iter().map(|it| (it.code, it.cures)).collect::<Vec<_>>(),
         [("asynchronous-replication", true), ("no-watchdog", false), ("old-patroni", false)]
     );
-    assert!(advice[0].command[0].contains("edit-config --force -s synchronous_mode=true"), "{advice:?}");
+    assert!(advice[0].command[0].contains("pgsql.yml"), "{advice:?}");
 
     cluster.clients.push(Fault::NoPrimary("shop".into()));
     assert_eq!(diagnose(&cluster).advice.len(), before);

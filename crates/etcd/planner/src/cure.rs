@@ -56,8 +56,6 @@ pub enum Cure {
     SetUpPostgres,
     /// The same, with the units that restart a vip-manager which has missed a failover.
     RecheckVirtualIp,
-    /// Turn `synchronous_mode` on, through the Patroni on this host with this file.
-    Synchronize(String, String),
     /// Move Patroni away from the v2 API.
     MoveToEtcd3,
     /// Give the backup timer this schedule; remove it if that is empty.
@@ -131,13 +129,6 @@ impl Cure {
             Self::Client(name) => Way::Operation(Command::fixed("client").arg(name)),
             Self::SetUpPostgres => fixed("play pgsql.yml"),
             Self::RecheckVirtualIp => fixed("play pgsql.yml -t pg_vip_install -e pg_vip_recheck=true"),
-            Self::Synchronize(host, file) => Way::OnHost(
-                host,
-                run_on(
-                    host,
-                    &["patronictl", "-c", file, "edit-config", "--force", "-s", "synchronous_mode=true"],
-                ),
-            ),
             Self::MoveToEtcd3 => fixed("play pgsql-etcd3.yml"),
             Self::UnpackBackup => fixed("backups --unpack-keys"),
             Self::Schedule(every) => {
@@ -195,7 +186,6 @@ impl State<'_> {
                 | Cure::StartTimer(_)
                 | Cure::SetUpPostgres
                 | Cure::RecheckVirtualIp
-                | Cure::Synchronize(..)
                 | Cure::Schedule(_)
         );
         // a renewal needs no quorum, and would end at a host that does not answer, or has no member yet
@@ -268,7 +258,6 @@ impl State<'_> {
             | Cure::Client(_)
             | Cure::SetUpPostgres
             | Cure::RecheckVirtualIp
-            | Cure::Synchronize(..)
             | Cure::MoveToEtcd3 => self.check_quorum().map(|()| true),
             // they need neither a quorum nor a key on the controller
             Cure::RenewExpiring | Cure::Schedule(_) | Cure::StartTimer(_) => {

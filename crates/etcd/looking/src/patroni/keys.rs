@@ -260,6 +260,10 @@ pub async fn read(client: &MemberClient, prefix: &str) -> Result<ClusterKeys, Et
                 Some(LeaderKey { name, lease: key.lease.map_or(0, quorate_etcd::kv::LeaseId::raw) });
         } else if path == "config" {
             keys.settings = settings(&object(&key));
+        } else if path == "sync" {
+            let names = object(&key).get("sync_standby").and_then(Value::as_str).map(str::to_lowercase);
+            keys.standbys =
+                names.iter().flat_map(|it| it.split(',')).map(|it| it.trim().to_owned()).collect();
         } else if path == "history" {
             let since = last_promotion(&key.value).map(|time| jiff::Timestamp::now().duration_since(time));
             keys.promoted = since.map(|since| since.try_into().unwrap_or_default());
@@ -300,6 +304,7 @@ pub fn settings(config: &Dict) -> Option<Settings> {
         synchronous: config
             .get("synchronous_mode")
             .is_some_and(|it| it.to_bool_loose() == Some(true) || it.as_str() == Some("quorum")),
+        has_synchronous_value: config.get("synchronous_mode").is_some_and(|it| !it.is_null()),
         is_strict: config.get("synchronous_mode_strict").and_then(Value::to_bool_loose) == Some(true),
         pause: is_paused(config).then_some(if is_marked {
             PauseOwner::Quorate
@@ -341,6 +346,7 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
             Value::is_truthy,
         ),
         no_sync: tag("nosync").is_some_and(Value::is_truthy),
+        is_fenced: data.get("fenced").is_some_and(Value::is_truthy),
     }))
 }
 

@@ -13,21 +13,23 @@
 
 mod adopted;
 mod change;
+mod dynamic;
 mod examine;
 mod files;
 mod machine;
 mod network;
+mod parameters;
 mod pause;
 mod restored;
 mod roll;
-mod timeouts;
+mod stages;
 mod verify;
 
 use crate::inputs::require;
 use futures::future::join_all;
 use quorate_guard::Guard;
 use quorate_looking::context::arguments::checked;
-use quorate_looking::context::cluster::{EtcdContext, flag, text};
+use quorate_looking::context::cluster::{EtcdContext, flag, text, value};
 use quorate_looking::patroni::host::{self, Instance};
 use quorate_looking::patroni::keys::{self, Store};
 use quorate_looking::patroni::saved::Saved;
@@ -35,7 +37,7 @@ use quorate_looking::session::{EtcdSession, PAUSE, message};
 use quorate_looking::{EtcdCall, clients};
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
-use quorate_planner::clients::{Api, UnitState, auth, operations};
+use quorate_planner::clients::{Api, ClusterKeys, MemberKey, UnitState, auth, operations};
 use quorate_planner::command::{REFRESH, STATUS};
 use quorate_run::task::TaskFailure;
 use quorate_value::quote::shell;
@@ -273,10 +275,12 @@ impl Work<'_> {
             return Ok(());
         }
         let (instances, history) = (instances.as_slice(), self.store.history().await?);
-        let outdated = instances.iter().map(|it| self.outdated(it, &history)).collect();
+        let keys = self.store.read(&instances[0].prefix).await?;
+        let outdated = instances.iter().map(|it| self.outdated(it, &history, &keys)).collect();
         let restarted = self.restart_patronis(instances, outdated, true).await;
         let resumed = self.resume(instances).await;
         restarted.and(resumed)?;
+        self.check_fences(instances).await?;
         self.place_address(instances, &history).await?;
         if !self.call.check {
             let ours = instances.iter().filter(|it| self.is_in_charge(it));
@@ -392,8 +396,29 @@ impl Work<'_> {
         instance.managed || self.adopts && operations::restartable(instance).is_ok()
     }
 
+    /// Whether a Patroni could overwrite the key of another primary, although this run has installed its fence.
+    fn lacks_fence(&self, instance: &Instance, keys: &ClusterKeys) -> bool {
+        let task = value(&self.context.scope(&instance.host), "pg_fence");
+        task.is_some_and(|it| it.get("skipped").is_none())
+            && keys.members.len() > 1
+            && keys.members.get(&instance.name).is_some_and(MemberKey::may_retake_leader)
+    }
+
+    async fn check_fences(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+        let keys = self.store.read(&instances[0].prefix).await?;
+        match instances.iter().find(|it| !self.call.check && it.runs() && self.lacks_fence(it, &keys)) {
+            Some(Instance { facts, .. }) => Err(TaskFailure::action(format!(
+                "Patroni on {} is older than 3.0.3, and can lose confirmed rows, since its unit does not start \
+                 /usr/local/lib/quorate/patroni. Delete the other ExecStart that `systemctl cat patroni` shows there, or \
+                 upgrade Patroni",
+                facts.host
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Why a Patroni has to restart even if it works now.
-    fn outdated(&self, instance: &Instance, history: &str) -> Option<&'static str> {
+    fn outdated(&self, instance: &Instance, history: &str, keys: &ClusterKeys) -> Option<&'static str> {
         match () {
             () if !instance.runs() || !self.may_restart(instance) => None,
             () if self.restart => Some("its login or its view of etcd may be outdated"),
@@ -403,6 +428,7 @@ impl Work<'_> {
             () if instance.history.as_ref().is_some_and(|known| known != history) => {
                 Some("etcd was restored or rebuilt")
             }
+            () if self.lacks_fence(instance, keys) => Some("it has started without its fence"),
             () => None,
         }
     }

@@ -21,6 +21,7 @@ pub(super) fn key(primary: bool) -> MemberKey {
         position: Some(0),
         no_failover: false,
         no_sync: false,
+        is_fenced: false,
     }
 }
 
@@ -51,7 +52,7 @@ pub(super) fn clients() -> Clients {
         members: [("p".to_owned(), key(true)), ("r".to_owned(), key(false))].into(),
         leader: Some(LeaderKey { name: "p".into(), lease: 1 }),
         settings: Some(Settings::default()),
-        promoted: None,
+        ..ClusterKeys::default()
     };
     Clients {
         patronis: vec![patroni("p", true), patroni("r", false)],

@@ -41,6 +41,8 @@ pub struct Settings {
     pub max_lag: u64,
     /// Only a synchronous replica takes over.
     pub synchronous: bool,
+    /// The setting for that has a value, be it false.
+    pub has_synchronous_value: bool,
     /// With `synchronous`, a commit waits for a replica even if there is none.
     pub is_strict: bool,
     /// Whether it is a standby cluster.
@@ -62,6 +64,7 @@ impl Default for Settings {
             failsafe: false,
             max_lag: 1 << 20,
             synchronous: false,
+            has_synchronous_value: false,
             is_strict: false,
             standby: None,
             pause: None,
@@ -97,6 +100,8 @@ pub struct MemberKey {
     pub no_failover: bool,
     /// Its tags keep it from becoming a synchronous replica.
     pub no_sync: bool,
+    /// It runs with the fence of `pgsql.yml`.
+    pub is_fenced: bool,
 }
 
 /// The key `leader`.
@@ -117,11 +122,18 @@ pub struct ClusterKeys {
     pub leader: Option<LeaderKey>,
     /// The key `config`.
     pub settings: Option<Settings>,
+    /// The synchronous replicas in the key `sync`, in lower case.
+    pub standbys: Vec<String>,
     /// The time since the last promotion in the key `history`.
     pub promoted: Option<Duration>,
 }
 
 impl MemberKey {
+    /// Whether it can overwrite the leader key of the next primary after it was frozen.
+    pub fn may_retake_leader(&self) -> bool {
+        !self.is_fenced && self.release.len() >= 2 && !Behaviour::PATRONI_CHECKS_LEADER.is_in(&self.release)
+    }
+
     /// Whether Patroni runs a program that must not lose its parent, such as `pg_basebackup`.
     pub(super) fn is_busy(&self) -> bool {
         let tasks = ["creating", "initializing", "bootstrap", "restarting", "stopping"];
@@ -168,9 +180,11 @@ impl ClusterKeys {
         self.members.get(&self.leader.as_ref()?.name)?.position
     }
 
-    /// Why no replica can take over from a primary at this position; `None` if one can.
+    /// Why no replica can take over from a primary at this position; `None` if one can. Without a position, only what
+    /// does not end by itself counts.
     pub fn obstacle(&self, position: Option<u64>) -> Option<String> {
         let settings = self.settings.unwrap_or_default();
+        let needs_standby = settings.synchronous && settings.standby.is_none();
         let why = |(name, key): (&String, &MemberKey)| {
             let lag = position.zip(key.position).map_or(0, |(primary, own)| primary.saturating_sub(own));
             match () {
@@ -180,6 +194,12 @@ impl ClusterKeys {
                 () if key.no_sync && settings.synchronous => Some(format!("{name} has the tag nosync")),
                 () if lag > settings.max_lag => {
                     Some(format!("{name} is {lag} bytes behind, more than maximum_lag_on_failover"))
+                }
+                () if position.is_some()
+                    && needs_standby
+                    && !self.standbys.contains(&name.to_lowercase()) =>
+                {
+                    Some(format!("{name} is not a synchronous replica"))
                 }
                 () => None,
             }

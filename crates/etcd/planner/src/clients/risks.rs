@@ -9,12 +9,11 @@ use crate::Cure;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 #[expect(missing_docs, reason = "the message documents each variant")]
 pub enum Risk {
-    /// `ours` is the host and the file of its primary, if `pgsql.yml` has set that up.
     #[error(
         "PostgreSQL cluster {cluster} has no synchronous_mode, so a failover can lose confirmed writes, and a frozen primary \
          confirms more when it wakes"
     )]
-    Asynchronous { cluster: String, ours: Option<(String, String)> },
+    Asynchronous { cluster: String, is_ours: bool },
     #[error(
         "the primary of PostgreSQL cluster {cluster} has no watchdog, so it keeps confirming writes beside the next one if \
          its Patroni hangs"
@@ -34,7 +33,7 @@ pub enum Risk {
         "Patroni {} of PostgreSQL cluster {cluster} can take the leader key back after it was frozen, which discards the \
          next primary's writes, even with synchronous_mode", dotted(.release)
     )]
-    RetakesLeader { cluster: String, release: Vec<u32> },
+    RetakesLeader { cluster: String, release: Vec<u32>, is_ours: bool },
 }
 
 impl Risk {
@@ -52,24 +51,27 @@ impl Risk {
     /// The command that ends it. A client of others may need other words, so it gets none.
     pub fn cure(&self) -> Option<Cure> {
         match self {
-            Self::Asynchronous { ours, .. } => ours.clone().map(|(host, file)| Cure::Synchronize(host, file)),
+            Self::Asynchronous { is_ours, .. } | Self::RetakesLeader { is_ours, .. } => {
+                is_ours.then_some(Cure::SetUpPostgres)
+            }
             Self::MissesFailover { is_ours, .. } => is_ours.then_some(Cure::RecheckVirtualIp),
-            Self::NoWatchdog { .. } | Self::NoFailsafe { .. } | Self::RetakesLeader { .. } => None,
+            Self::NoWatchdog { .. } | Self::NoFailsafe { .. } => None,
         }
     }
 
     /// When to run that command; without one, what to do.
     pub fn remark(&self) -> String {
         match self {
-            Self::Asynchronous { ours: Some(_), .. } => "if each commit may wait for a replica".to_owned(),
-            Self::Asynchronous { ours: None, .. } => {
+            Self::Asynchronous { is_ours: false, .. } => {
                 "if each commit may wait for a replica, set it with `patronictl edit-config`".to_owned()
             }
             Self::NoWatchdog { .. } => {
                 "set synchronous_mode, or give each of its hosts a /dev/watchdog that Patroni may write"
                     .to_owned()
             }
-            Self::MissesFailover { is_ours: true, .. } => "with the roles of this release".to_owned(),
+            Self::Asynchronous { is_ours: true, .. }
+            | Self::RetakesLeader { is_ours: true, .. }
+            | Self::MissesFailover { is_ours: true, .. } => "with the roles of this release".to_owned(),
             Self::MissesFailover { is_ours: false, .. } => {
                 format!("upgrade it to {} or later", Behaviour::VIP_READS_AGAIN.first_releases())
             }
@@ -91,13 +93,16 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> Vec<Risk> {
     let cluster = || patronis[0].scope().to_owned();
     let lacks = |behaviour: Behaviour, release: &[u32]| release.len() >= 2 && !behaviour.is_in(release);
     let can_fail_over = keys.members.len() > 1;
+    let is_ours = patronis.iter().all(|it| it.managed);
     let mut all = Vec::new();
 
     // A former primary confirms nothing without its synchronous replica, so it needs no watchdog.
     if can_fail_over && !settings.synchronous && settings.standby.is_none() {
         let primary = patronis.iter().find(|it| it.primary && clients.leads(it));
-        let ours = primary.filter(|it| it.managed).map(|it| (it.host.clone(), it.config.clone()));
-        all.push(Risk::Asynchronous { cluster: cluster(), ours });
+        // `pgsql.yml` turns it on, unless the owner has declined it.
+        if !(is_ours && settings.has_synchronous_value) {
+            all.push(Risk::Asynchronous { cluster: cluster(), is_ours });
+        }
 
         // Only the primary's Patroni opens its watchdog, and it closes that for a pause.
         if settings.pause.is_none() && primary.is_some_and(|it| it.has_watchdog == Some(false)) {
@@ -117,13 +122,11 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> Vec<Risk> {
         });
     }
 
-    let release_without = |behaviour| {
-        keys.members.values().map(|it| it.release.clone()).find(|release| lacks(behaviour, release))
-    };
-    if can_fail_over && let Some(release) = release_without(Behaviour::PATRONI_CHECKS_LEADER) {
-        all.push(Risk::RetakesLeader { cluster: cluster(), release });
+    if can_fail_over && let Some(key) = keys.members.values().find(|it| it.may_retake_leader()) {
+        all.push(Risk::RetakesLeader { cluster: cluster(), release: key.release.clone(), is_ours });
     }
-    if let Some(release) = release_without(Behaviour::PATRONI_HAS_FAILSAFE) {
+    let mut releases = keys.members.values().map(|it| it.release.clone());
+    if let Some(release) = releases.find(|it| lacks(Behaviour::PATRONI_HAS_FAILSAFE, it)) {
         all.push(Risk::NoFailsafe { cluster: cluster(), release });
     }
     all
@@ -149,6 +152,12 @@ mod tests {
         }
     }
 
+    fn fence(all: &mut Clients) {
+        for key in keys(all).members.values_mut() {
+            key.is_fenced = true;
+        }
+    }
+
     #[test]
     fn each_risk_needs_all_its_facts() {
         const ASYNC: &str = "asynchronous-replication";
@@ -158,9 +167,10 @@ mod tests {
         type Case = (&'static str, fn(&mut Clients), &'static [&'static str]);
 
         #[rustfmt::skip] // read in columns
-        let cases: [Case; 14] = [
+        let cases: [Case; 16] = [
             ("as it is",         |_| (),                                                    &[ASYNC, DOG, VIP]),
             ("synchronous",      |it| settings(it).synchronous = true,                      &[VIP]),
+            ("declined",         |it| settings(it).has_synchronous_value = true,            &[DOG, VIP]),
             ("standby",          |it| settings(it).standby = Some(Standby::Stream),         &[VIP]),
             ("paused",           |it| settings(it).pause = Some(PauseOwner::Operator),      &[ASYNC, VIP]),
             ("watchdog",         |it| it.patronis[0].has_watchdog = Some(true),             &[ASYNC, VIP]),
@@ -170,6 +180,7 @@ mod tests {
             ("release unknown",  |it| vip(it).release.clear(),                              &[ASYNC, DOG]),
             ("asks Patroni",     |it| vip(it).endpoints.clear(),                            &[ASYNC, DOG]),
             ("Patroni 3.0.2",    |it| release(it, [3, 0, 2]),                               &[ASYNC, DOG, VIP, KEY]),
+            ("fenced",           |it| { release(it, [3, 0, 2]); fence(it) },                &[ASYNC, DOG, VIP]),
             ("Patroni 2",        |it| release(it, [2, 1, 3]),                               &[ASYNC, DOG, VIP, KEY, "old-patroni"]),
             ("one instance",     |it| drop(keys(it).members.remove("r")),                   &[]),
             ("keys not read",    |it| it.keys.clear(),                                      &[]),
@@ -188,7 +199,7 @@ mod tests {
     #[test]
     fn only_a_patroni_of_pgsql_yml_gets_a_command() {
         let mut all = clients();
-        assert_eq!(risks(&all)[0].cure(), Some(Cure::Synchronize("p".into(), "/etc/patroni.yml".into())));
+        assert_eq!(risks(&all)[0].cure(), Some(Cure::SetUpPostgres));
         all.patronis[0].managed = false;
         assert_eq!(risks(&all)[0].cure(), None);
     }

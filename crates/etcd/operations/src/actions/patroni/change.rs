@@ -229,7 +229,7 @@ impl Work<'_> {
     }
 
     /// The text that the task has for a file of a host.
-    fn wanted(&self, file: File, host: &str) -> Result<Option<Text>, TaskFailure> {
+    pub(super) fn wanted(&self, file: File, host: &str) -> Result<Option<Text>, TaskFailure> {
         let path = file.path();
         let value = quorate_vars::specified::read(&self.context.scope(host), file.variable())
             .map_err(|error| TaskFailure::action(format!("cannot render {path} for {host}: {error}")))?;

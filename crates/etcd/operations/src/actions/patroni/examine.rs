@@ -9,6 +9,7 @@
 
 use super::machine::{Machine, Settings};
 use super::network;
+use super::stages::{self, Stage, Tls};
 use crate::plan::ports::{self, Port, Way};
 use quorate_etcd::{Endpoint, Scheme};
 use quorate_host::Question;
@@ -27,6 +28,7 @@ use quorate_value::{Dict, Value, dict, str_of};
 use quorate_vars::specified;
 use std::net::IpAddr;
 use std::path::Path;
+use zeroize::Zeroizing;
 
 /// An instance as the inventory has it.
 #[derive(Default)]
@@ -90,6 +92,11 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
     refusals.extend(mistakes(wanted, own, all.len()));
     refusals.extend(needs_restart(wanted, own));
     refusals.extend(unusable_directory(context, wanted, own).await);
+    if call.scope.is_given("pg_api_password")
+        && text(call.scope, "pg_api_password").is_none_or(|it| it.is_empty())
+    {
+        refusals.push("pg_api_password has no value. Give it one, or delete its line".to_owned());
+    }
     if text(call.scope, "pg_role").as_deref() == Some("primary") && !machines.iter().any(Machine::has_data) {
         for variable in ["pg_superuser_password", "pg_replication_password"] {
             if matches!(specified::read(call.scope, variable), Ok(Some(Value::Null))) {
@@ -103,6 +110,21 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
             ));
         }
     }
+
+    let password = Zeroizing::new(text(call.scope, "pg_api_password").unwrap_or_default());
+    let goal = Tls::goal(&value(call.scope, "pg_parameters").unwrap_or_default(), &machines);
+    let is_whole = value(call.scope, "pg_here")
+        .as_ref()
+        .and_then(Value::as_list)
+        .is_some_and(|it| it.len() == hosts.len());
+    let last = Stage { tls: goal, demands_password: true };
+    // a plan shows the files that the run ends with
+    let stage = if call.check && is_whole {
+        last
+    } else {
+        Stage::next(call.host, &machines, machines.len() == hosts.len(), goal, &password)
+    };
+    refusals.extend(api_password(&password, &machines, is_whole));
 
     let networks: Vec<String> =
         wanted.client_networks.iter().filter_map(|it| client_network(it).ok()).collect();
@@ -134,6 +156,9 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
         "mistakes" => Value::dict(of_cluster),
         "owner_refusal" => owner_refusal(wanted, own).unwrap_or_default(),
         "runs" => own.runs_postgres(),
+        "tls" => stage.tls.name(),
+        "demands_password" => stage.demands_password,
+        "is_last_stage" => stage == last,
     };
     if let Some(version) = [own].into_iter().chain(&machines).find_map(version) {
         result.insert("version", version);
@@ -143,6 +168,15 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
         result.insert("virtual_ip", present.map(|it| it.to_string()).unwrap_or_default());
     }
     Ok(result)
+}
+
+/// The refusal of a new password for only some REST APIs, which would demand none until all have it.
+fn api_password(wanted: &str, machines: &[Machine], is_whole: bool) -> Option<String> {
+    let mut sent = machines.iter().filter_map(|it| stages::sent_password(&Settings::of(it.patroni_text())));
+    (!is_whole && !wanted.is_empty() && sent.any(|it| *it != wanted)).then(|| {
+        "pg_api_password has changed, which by default follows pg_superuser_password. Run pgsql.yml for all hosts of the cluster"
+            .to_owned()
+    })
 }
 
 fn mistakes_in_values(context: &EtcdContext, own: &str, hosts: &[String]) -> Vec<values::Mistake> {

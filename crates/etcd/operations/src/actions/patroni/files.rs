@@ -94,8 +94,11 @@ impl File {
 
     /// The difference for `--diff`.
     pub(super) fn difference(self, host: &str, former: &str, wanted: &str) -> Value {
-        let without_password = |line: &str| match line.split_once("password:") {
-            Some((start, _)) => format!("{start}password: ********\n"),
+        let without_password = |line: &str| match ["password:", " auth:"]
+            .iter()
+            .find_map(|it| Some((line.split_once(it)?.0, it)))
+        {
+            Some((start, name)) => format!("{start}{name} ********\n"),
             None => format!("{line}\n"),
         };
         let shown = |text: &str, age: &str| -> String {
@@ -137,7 +140,8 @@ mod tests {
 
     #[test]
     fn difference_has_no_password_and_no_key() {
-        let text = |password| format!("etcd-password: {password}\n    password: {password}\n");
+        let text =
+            |password| format!("etcd-password: {password}\n    password: {password}\n  auth: u:{password}\n");
         let shown = str_of(&File::Patroni.difference("h", &text("secret1"), &text("secret2")));
         assert!(shown.contains("etcd-password") && !shown.contains("secret"), "{shown}");
 

@@ -60,6 +60,12 @@ impl Machine {
         Ok(all)
     }
 
+    /// The settings in etcd, as the best informed of these instances has last seen them.
+    pub(super) fn cluster_settings(machines: &[Self]) -> Settings {
+        let best = machines.iter().max_by_key(|it| (it.is_primary(), it.has_data(), it.runs_patroni()));
+        Settings::of(best.and_then(Self::patroni).map_or("", |it| &it.postgres.settings))
+    }
+
     pub(super) fn patroni(&self) -> Option<&Patroni> {
         self.report.patronis.iter().find(|it| it.is_ours)
     }
@@ -130,7 +136,12 @@ impl Settings {
         self.0.as_dict().is_some()
     }
 
-    fn get(&self, path: &str) -> Option<&Value> {
+    /// The settings below a path.
+    pub(super) fn part(&self, path: &str) -> Self {
+        Self(self.get(path).cloned().unwrap_or_default())
+    }
+
+    pub(super) fn get(&self, path: &str) -> Option<&Value> {
         path.split('.').try_fold(&self.0, |value, name| value.get(name)).filter(|it| !it.is_null())
     }
 

@@ -11,9 +11,9 @@
 
 use super::Work;
 use super::change::{Change, Program};
+use super::dynamic::Edit;
 use super::files::{File, Texts};
 use super::machine::{Machine, Settings};
-use super::timeouts::{self, Timeout};
 use super::verify::{self, Check, Fault, INTERVAL};
 use quorate_host::clients::Activity;
 use quorate_looking::clients::script;
@@ -59,7 +59,7 @@ struct Roll {
     /// What did not work before the change.
     before: Vec<Fault>,
     /// What changes in etcd, after the files.
-    timeouts: Vec<Timeout>,
+    edits: Vec<Edit>,
 }
 
 impl Work<'_> {
@@ -71,17 +71,20 @@ impl Work<'_> {
 
         let own = Machine::all(&self.context, &on, &on, &[]).await?;
         let changes = Box::pin(self.find_changes(program, &own)).await?;
-        if changes.is_empty() {
+        let has_file = program == Program::Patroni && self.wanted(File::Patroni, self.call.host)?.is_some();
+        if changes.is_empty() && !has_file {
             return Ok(dict! {"changed" => false});
         }
 
-        let machines = Machine::all(&self.context, &hosts, &on, &[]).await?;
-        let timeouts = timeouts::find(&machines, &changes).map_err(|why| {
-            TaskFailure::action(format!("{why}. Patroni's files were not changed"))
-                .because(FailureCause::Refused)
-        })?;
+        let machines = if hosts == on { own } else { Machine::all(&self.context, &hosts, &on, &[]).await? };
+        let edits =
+            if has_file { Box::pin(self.find_edits(&machines, &on, &changes)).await? } else { Vec::new() };
+        if changes.is_empty() && edits.is_empty() {
+            return self.result("configured", &[]);
+        }
+
         let roll = Roll {
-            timeouts,
+            edits,
             program,
             hosts: machines.iter().map(|it| it.host.clone()).collect(),
             cycle: verify::loop_wait(&machines),
@@ -98,18 +101,18 @@ impl Work<'_> {
             }
         }
 
-        self.changes.extend(roll.timeouts.iter().map(Timeout::describe));
+        self.changes.extend(roll.edits.iter().map(Edit::describe));
 
         // in a plan, the role's next task shows the differences
         let mut result = dict! {"changed" => true, "written" => Value::list(written)};
+        if !self.warnings.is_empty() {
+            result.insert("warnings", self.warnings.iter().map(Value::from).collect::<Value>());
+        }
         if !self.call.check {
             Box::pin(self.carry_out(&roll, &changes)).await?;
             if self.call.diff {
                 result.insert("diff", Value::list(differences));
             }
-        }
-        if let Some(warning) = timeouts::unapplied(&changes) {
-            result.insert("warnings", Value::list([Value::from(warning)]));
         }
         result.insert("changes", self.changes.iter().map(Value::from).collect::<Value>());
         Ok(result)
@@ -139,11 +142,15 @@ impl Work<'_> {
         }
 
         let limit = self.timeout + 2 * roll.cycle;
-        if let Some(last) = changes.last()
-            && let Err(why) = Box::pin(self.set_timeouts(&roll.timeouts, &roll.hosts, &excused, limit)).await
-        {
+        if let Err(why) = Box::pin(self.apply_edits(&roll.edits, &roll.hosts, &excused, limit)).await {
             let problems = Box::pin(self.take_back(roll, changes, &[])).await;
-            return Err(failure(last, changes, &why, &problems));
+            return Err(match changes.last() {
+                Some(last) => failure(last, changes, &why, &problems),
+                None => TaskFailure::action(format!(
+                    "the new settings in etcd do not work:\n  {why}\nCorrect the inventory, and run the same command again"
+                ))
+                .because(FailureCause::Refused),
+            });
         }
 
         for change in changes {

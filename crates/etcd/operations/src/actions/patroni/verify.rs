@@ -14,10 +14,11 @@ use quorate_host::excerpt::printable;
 use quorate_looking::EtcdCall;
 use quorate_looking::clients::script;
 use quorate_looking::context::cluster::EtcdContext;
+use quorate_looking::patroni::keys;
 use quorate_module::args::Args;
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
-use quorate_value::{Dict, Value, dict, str_of};
+use quorate_value::{Dict, Value, dict, from_json_str, str_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
@@ -34,6 +35,8 @@ pub(super) enum Check {
     Superuser,
     Replication(String),
     Stream,
+    /// The primary waits for a replica, and etcd names it.
+    Synchronous,
     Api(String),
     VipManager,
     /// The host has the virtual IP exactly if it has the primary.
@@ -79,7 +82,7 @@ impl Fault {
     /// The unit whose log may have the cause.
     fn unit(&self) -> Option<&'static str> {
         match self.check {
-            Check::Patroni | Check::Postgres | Check::Stream => Some("patroni"),
+            Check::Patroni | Check::Postgres | Check::Stream | Check::Synchronous => Some("patroni"),
             Check::Api(ref to) if *to == self.host => Some("patroni"),
             Check::VipManager | Check::Holder => Some("vip-manager"),
             _ => None,
@@ -121,6 +124,7 @@ impl std::fmt::Display for Fault {
             }
             Check::Replication(to) => write!(f, "{host} cannot replicate from {to}: {why}"),
             Check::Stream => write!(f, "the replica on {host} does not stream: {why}"),
+            Check::Synchronous => write!(f, "the primary on {host} has no synchronous replica: {why}"),
             Check::Api(to) => write!(f, "{host} does not reach Patroni's REST API on {to}: {why}"),
             Check::VipManager => write!(f, "vip-manager on {host} does not work: {why}"),
             Check::Holder => write!(f, "{host} {why}"),
@@ -135,6 +139,10 @@ pub(super) struct Round {
     pub(super) faults: Vec<Fault>,
     /// When PostgreSQL has last loaded its files, by host.
     pub(super) loaded: BTreeMap<String, String>,
+    /// The hosts whose commits wait for a replica.
+    synchronous: BTreeSet<String>,
+    /// The parameters that take effect only at the next start, by host.
+    pending: BTreeMap<String, String>,
 }
 
 /// `state: verified`.
@@ -153,10 +161,17 @@ pub(super) async fn verified(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
         hosts.retain(|host| machines.iter().any(|it| it.host == *host));
         cycle = cycle.max(loop_wait(&machines));
 
-        let mut faults = try_all(context, &machines).await.faults;
+        let Round { mut faults, synchronous, pending, .. } = try_all(context, &machines).await;
         faults.retain(|it| on.contains(&it.host));
         if faults.is_empty() {
-            return Ok(dict! {"changed" => false});
+            faults.extend(try_synchronous(context, &machines, &synchronous).await);
+        }
+        if faults.is_empty() {
+            let mut result = dict! {"changed" => false};
+            if !pending.is_empty() {
+                result.insert("warnings", Value::list([Value::from(restart_warning(&machines, &pending))]));
+            }
+            return Ok(result);
         }
 
         let is_final = faults.iter().any(Fault::is_final) && began.elapsed() > cycle + INTERVAL;
@@ -174,6 +189,53 @@ pub(super) async fn verified(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
         }
         tokio::time::sleep(INTERVAL).await;
     }
+}
+
+fn restart_warning(machines: &[Machine], pending: &BTreeMap<String, String>) -> String {
+    let hosts: Vec<String> = pending.iter().map(|(host, names)| format!("{names} on {host}")).collect();
+    let cluster = machines.iter().map(|it| Settings::of(it.patroni_text()).text("scope")).max();
+    format!(
+        "PostgreSQL reads these parameters only at its next start: {}. A restart ends all connections. For it, run on one of \
+         the hosts, as root, first with --role replica and then without: patronictl -c /etc/patroni/config.yml restart --pending {}",
+        hosts.join("; "),
+        quote(&cluster.unwrap_or_default())
+    )
+}
+
+/// Until Patroni has chosen a synchronous replica, a failover loses rows or does not happen.
+async fn try_synchronous(
+    context: &EtcdContext,
+    machines: &[Machine],
+    waiting: &BTreeSet<String>,
+) -> Option<Fault> {
+    let primary = machines.iter().find(|it| it.is_primary() && it.runs_patroni())?;
+    let settings = from_json_str(&primary.patroni()?.postgres.settings).ok()?;
+    keys::settings(settings.as_dict()?).filter(|it| it.synchronous && it.pause.is_none())?;
+
+    let why = match ask_api(context, primary, primary, "cluster").await {
+        Ok(result) => lacks_standby(result.get("json")?, waiting.contains(&primary.host))?.to_owned(),
+        Err(why) => why,
+    };
+    Some(Fault { host: primary.host.clone(), check: Check::Synchronous, why })
+}
+
+/// What is missing, by Patroni's list of its `cluster`, if a replica could be synchronous.
+fn lacks_standby(cluster: &Value, waits: bool) -> Option<&'static str> {
+    let members = cluster.get("members").and_then(Value::as_list).unwrap_or_default();
+    let has = |member: &Value, name: &str, words: &[&str]| {
+        member.get(name).and_then(Value::as_str).is_some_and(|it| words.contains(&it))
+    };
+    if members.iter().any(|it| has(it, "role", &["sync_standby", "quorum_standby"])) {
+        return (!waits).then_some("etcd names one, but synchronous_standby_names is empty");
+    }
+
+    let is_candidate = |member: &Value| {
+        let has_tag = |name| member.get("tags").and_then(|it| it.get(name)).is_some_and(Value::is_truthy);
+        has(member, "role", &["replica"])
+            && has(member, "state", &["running", "streaming"])
+            && !["nosync", "nofailover", "nostream", "replicatefrom"].into_iter().any(has_tag)
+    };
+    members.iter().any(is_candidate).then_some("Patroni has chosen none")
 }
 
 /// The length of Patroni's cycle, as the instances have last seen it.
@@ -233,6 +295,12 @@ impl Round {
             }
         }
 
+        if answer("standbys").is_ok_and(|it| !it.is_empty()) {
+            self.synchronous.insert(machine.host.clone());
+        }
+        self.pending
+            .extend(answer("pending").ok().filter(|it| !it.is_empty()).map(|it| (machine.host.clone(), it)));
+
         add(Check::Superuser, answer("superuser").err());
         for (number, to) in serving.iter().enumerate() {
             add(Check::Replication(to.host.clone()), answer(&format!("replication-{number}")).err());
@@ -274,7 +342,7 @@ async fn probe(context: &EtcdContext, machine: &Machine, serving: &[&Machine]) -
 
     let mut input = Zeroizing::new(String::new());
     for user in ["superuser", "replication"] {
-        for part in ["username", "password"] {
+        for part in ["username", "password", "sslmode", "sslrootcert"] {
             let value = Zeroizing::new(settings.text(&format!("postgresql.authentication.{user}.{part}")));
             input.push_str(&format!("{user}_{part}={}\n", quote(&value)));
         }
@@ -286,13 +354,18 @@ async fn probe(context: &EtcdContext, machine: &Machine, serving: &[&Machine]) -
         .map_err(|it| it.to_string())
 }
 
-/// Asks a REST API as the Patroni of another host would.
 async fn try_api(context: &EtcdContext, from: &Machine, to: &Machine) -> Option<Fault> {
+    let why = ask_api(context, from, to, "liveness").await.err()?;
+    Some(Fault { host: from.host.clone(), check: Check::Api(to.host.clone()), why })
+}
+
+/// Asks a REST API as the Patroni of another host would.
+async fn ask_api(context: &EtcdContext, from: &Machine, to: &Machine, path: &str) -> Result<Dict, String> {
     let (own, others) = (Settings::of(from.patroni_text()), Settings::of(to.patroni_text()));
     let (address, port) = others.socket("restapi.connect_address").unwrap_or_default();
     let scheme = if others.text("restapi.certfile").is_empty() { Scheme::Http } else { Scheme::Https };
     let mut args = dict! {
-        "url" => format!("{}/liveness", Endpoint::new(scheme, &address, port)),
+        "url" => format!("{}/{path}", Endpoint::new(scheme, &address, port)),
         "use_proxy" => false,
         "use_netrc" => false,
         "timeout" => 8_i64,
@@ -307,16 +380,12 @@ async fn try_api(context: &EtcdContext, from: &Machine, to: &Machine) -> Option<
     }
 
     let why = match script::module(context, &from.host, "ansible.builtin.uri", args, false).await {
-        Ok(result) if result.get("status").and_then(Value::as_int) == Some(200) => return None,
+        Ok(result) if result.get("status").and_then(Value::as_int) == Some(200) => return Ok(result),
         Ok(result) => result.get("msg").map(str_of).unwrap_or_default(),
         Err(error) => error.to_string(),
     };
     let why = printable(why.rsplit_once("Request failed: ").map_or(&why, |it| it.1));
-    Some(Fault {
-        host: from.host.clone(),
-        check: Check::Api(to.host.clone()),
-        why: format!("port {port}: {why}"),
-    })
+    Err(format!("port {port}: {why}"))
 }
 
 fn vip_fault(machine: &Machine) -> Option<Fault> {
@@ -423,6 +492,21 @@ mod tests {
             (well, "", Check::Postgres),
         ] {
             assert_eq!(checks(&well.replace(line, instead)), [check], "{instead}");
+        }
+    }
+
+    #[test]
+    fn replica_that_could_be_synchronous_has_to_be() {
+        for (member, waits, is_fault) in [
+            (r#""role": "sync_standby""#, true, false),
+            (r#""role": "sync_standby""#, false, true),
+            (r#""role": "replica", "state": "streaming""#, true, true),
+            (r#""role": "replica", "state": "stopped""#, false, false),
+            (r#""role": "replica", "state": "running", "tags": {"nosync": true}"#, false, false),
+        ] {
+            let cluster =
+                from_json_str(&format!(r#"{{"members": [{{"role": "leader"}}, {{{member}}}]}}"#)).unwrap();
+            assert_eq!(lacks_standby(&cluster, waits).is_some(), is_fault, "{member}");
         }
     }
 
