@@ -354,8 +354,8 @@ pub fn runtime() -> Result<tokio::runtime::Runtime, CommandError> {
 pub struct Recording {
     record: Arc<Mutex<quorate_report::record::RunRecord>>,
     /// Opened before the run begins, so that a file that cannot be written is an error at the start.
-    report: Option<(PathBuf, std::fs::File)>,
-    junit: Option<(PathBuf, std::fs::File)>,
+    report: Option<std::fs::File>,
+    junit: Option<std::fs::File>,
 }
 
 /// Records the events of a run if `--report`, `--events` or `--junit` is set. Opens the files before the run begins, so
@@ -370,7 +370,7 @@ pub fn record(run: &Run, shape: &CommonArgs) -> Result<Option<Recording>, Comman
 /// As [`record`], also if none of the options is set.
 pub fn collect(run: &Run, shape: &CommonArgs) -> Result<Recording, CommandError> {
     let create = |path: &PathBuf| {
-        file::open(path, file::IfExists::Replace).map(|file| (path.clone(), file)).map_err(|e| {
+        file::open(path, file::IfExists::Replace).map_err(|e| {
             CommandError::start(format!(
                 "cannot write {}: {}",
                 path.display(),
@@ -378,7 +378,7 @@ pub fn collect(run: &Run, shape: &CommonArgs) -> Result<Recording, CommandError>
             ))
         })
     };
-    let lines = shape.events.as_ref().map(&create).transpose()?.map(|(_, file)| file);
+    let lines = shape.events.as_ref().map(&create).transpose()?;
     let report = shape.report.as_ref().map(&create).transpose()?;
     let junit = shape.junit.as_ref().map(&create).transpose()?;
     let mut recorder =
@@ -421,18 +421,17 @@ impl Recording {
     }
 
     /// Writes the HTML report and the JUnit file.
-    pub fn finish(&self, command: &str) -> Result<(), CommandError> {
+    pub fn finish(&self, command: &str) {
         let record = self.record();
-        let write = |(path, file): &(PathBuf, std::fs::File), text: String| {
-            std::io::Write::write_all(&mut &*file, quorate_playbook::secrets::scrub_own(&text).as_bytes())
-                .map_err(|e| CommandError::start(format!("cannot write {}: {e}", path.display())))
+        let write = |place: &'static str, mut file: &std::fs::File, text: String| {
+            let text = quorate_playbook::secrets::scrub_own(&text);
+            quorate_report::delivery::note(place, &std::io::Write::write_all(&mut file, text.as_bytes()));
         };
         if let Some(junit) = &self.junit {
-            write(junit, quorate_report::junit::page(&record))?;
+            write("the file of --junit", junit, quorate_report::junit::page(&record));
         }
-        match &self.report {
-            Some(report) => write(report, quorate_report::html::page(&record, command)),
-            None => Ok(()),
+        if let Some(report) = &self.report {
+            write("the file of --report", report, quorate_report::html::page(&record, command));
         }
     }
 }

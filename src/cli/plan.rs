@@ -119,7 +119,7 @@ fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
         confirmed.shape.extra_vars.push(confirm.clone());
         return plan(&confirmed, preview);
     }
-    dry.recording.finish(&format!("quorate plan {}{}", args.playbooks.join(" "), shape.shown()))?;
+    dry.recording.finish(&format!("quorate plan {}{}", args.playbooks.join(" "), shape.shown()));
     print(args, &project, dry)
 }
 

@@ -451,7 +451,7 @@ async fn run_to_end(
             let earlier = journal.and_then(|id| super::history::compare_with_previous(id, first));
             recording.add_context(earlier, super::explain::origins(project, books, &runner.recap));
         }
-        recording.finish(&command_line(args))?;
+        recording.finish(&command_line(args));
     }
     if !ansible && progress.is_none() {
         summary.lines.iter().for_each(|line| display::err(line));

@@ -174,7 +174,7 @@ fn errors_page() -> String {
         (8, "failed, and rolled back (`rollback_after`)"),
         (
             quorate_report::delivery::NOT_DELIVERED,
-            "done, but the output, the log, the events or the file of a callback could not be written; a closed pipe does not count",
+            "done, but the output, the log, the events, a report or the file of a callback could not be written; a closed pipe does not count",
         ),
         (
             10,

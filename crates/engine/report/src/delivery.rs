@@ -21,7 +21,7 @@ const DELIVERED: [u8; 2] = [0, 10];
 static LOST: Mutex<BTreeMap<&'static str, String>> = Mutex::new(BTreeMap::new());
 
 /// Notes the outcome of a write to `place`. A closed pipe is no loss: its reader has what it wants.
-pub(crate) fn note(place: &'static str, written: &io::Result<()>) {
+pub fn note(place: &'static str, written: &io::Result<()>) {
     if let Err(error) = written
         && error.kind() != io::ErrorKind::BrokenPipe
     {
