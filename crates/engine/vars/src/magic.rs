@@ -31,6 +31,7 @@ pub const GUARD_VARIABLES: &[&str] = &[
     "etcd_peer_tls",
     "etcd_port",
     "etcd_runtime",
+    "etcd_safeguard",
     "etcd_seq",
     "etcd_tls",
     "etcd_unit",
