@@ -1,21 +1,22 @@
 //! Watches the pauses of a run from the controller, whatever its tasks wait for, and whichever hosts it loses.
 //!
 //! **Invariants.** A pause ends once the primary is lost, if possible before the leader key expires. It stays while the
-//! primary's host shows that PostgreSQL runs, since a replica would become a second primary. A run that leaves a pause says
-//! so.
+//! primary's host shows that PostgreSQL runs without a Patroni that works, since a replica would become a second primary.
+//! A run that leaves a pause says so.
 
 use futures::future::{join_all, select_ok};
 use quorate_etcd::{IdleConnection, MemberClient};
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::patroni::host::Instance;
 use quorate_looking::patroni::keys;
+use quorate_looking::patroni::pause::holder;
 use quorate_looking::reach::ClusterConnections;
 use quorate_planner::clients::PauseOwner;
 use quorate_planner::command::REFRESH;
 use quorate_report::Event;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -136,14 +137,14 @@ impl Pause {
     /// For a run that leaves the pause.
     fn warning(&self) -> String {
         format!(
-            "PostgreSQL cluster {} stays paused, so it has no failover. Its hosts end the pause within {} s, once etcd \
-             answers. To end it earlier: {REFRESH}",
+            "PostgreSQL cluster {} stays paused, so it has no failover. After {} s, its hosts end the pause once the \
+             primary's Patroni works, or its PostgreSQL is down. To end it earlier: {REFRESH}",
             self.instances[0].scope(),
             self.after.as_secs()
         )
     }
 
-    /// Returns once the pause has ended. Ends it `now`, or else if the primary is lost.
+    /// Returns once the pause has ended. Ends it `now`, as soon as it may, or else if the primary is lost.
     async fn end(&self, now: bool) {
         loop {
             if let Some(client) = self.connect().await {
@@ -160,7 +161,7 @@ impl Pause {
 
     /// Whether the pause has ended; `None` if the member does not answer.
     async fn try_end(&self, client: &MemberClient, now: bool) -> Option<bool> {
-        let first = &self.instances[0];
+        let (first, read) = (&self.instances[0], Instant::now());
         let keys = keys::read(client, &first.prefix).await.ok()?;
         // after a restore or a rebuild, only the Patronis know of the pause at first
         let Some(settings) = keys.settings else { return Some(false) };
@@ -173,7 +174,9 @@ impl Pause {
             && keys.lacks_leader()
             && keys.obstacle(None).is_none()
             && self.is_primary_lost().await;
-        if now || is_lost {
+        let ends =
+            is_lost || now && Box::pin(holder(&self.context, &self.instances, &keys, read)).await.is_none();
+        if ends {
             keys::set_pause(client, &first.prefix, false).await.ok()?;
         }
         if is_lost {
@@ -182,7 +185,7 @@ impl Pause {
                 first.scope()
             )));
         }
-        Some(now || is_lost)
+        Some(ends)
     }
 
     /// Whether no host that had the primary shows that it still runs.

@@ -3,6 +3,7 @@
 pub mod host;
 pub mod keys;
 pub mod network;
+pub mod pause;
 pub mod saved;
 mod sources;
 pub mod values;

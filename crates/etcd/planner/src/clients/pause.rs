@@ -1,10 +1,11 @@
-//! Whether a PostgreSQL cluster is paused while a member stops, and for how long.
+//! Whether a PostgreSQL cluster is paused while a member stops, and when a pause may end.
 //!
 //! A member that stops or hands its leadership over may answer the renewal of a lease with an error, which Patroni takes
 //! for a lost lock. A paused primary keeps its role then, but its cluster has no failover.
 
 use super::endpoints::Known;
 use super::{ClusterKeys, Patroni};
+use std::time::Duration;
 
 /// A member that is about to stop.
 #[derive(Debug, Clone, Default)]
@@ -46,10 +47,52 @@ pub fn need(stop: &Stop, keys: &ClusterKeys, leader: Option<&Patroni>, known: &K
     }
 }
 
+/// A PostgreSQL that is seen to run as a primary during a pause.
+#[derive(Debug, Clone, Copy)]
+pub struct Primary<'a> {
+    /// The name of its Patroni.
+    pub name: &'a str,
+    /// For how long that had run when the keys were read; `None` if it does not run.
+    pub patroni_age: Option<Duration>,
+    /// Another Patroni runs, or may run.
+    pub has_rival: bool,
+}
+
+/// Whether a pause may end beside this primary. Without the pause, a replica is promoted once the leader key expires. So the
+/// present process of its Patroni must have renewed that key: the lease of a killed one looks fresh for a while.
+pub fn may_end(keys: &ClusterKeys, primary: &Primary<'_>) -> bool {
+    let works = || {
+        let (leader, own) = (keys.leader.as_ref()?, keys.members.get(primary.name)?);
+        let is_renewed = own.age < primary.patroni_age? && !keys.is_overdue(primary.name);
+        Some(leader.name == primary.name && leader.lease == own.lease && is_renewed)
+    };
+    !primary.has_rival || works() == Some(true)
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::fixture::{clients, keys, known, names};
     use super::*;
+
+    #[test]
+    fn pause_ends_only_after_the_present_patroni_has_renewed_the_leader_key() {
+        for (renewed, started, leader_lease, has_rival, expected) in [
+            (3, Some(60), Some(1), true, true),
+            (3, Some(1), Some(1), true, false),
+            (3, None, Some(1), true, false),
+            (25, Some(60), Some(1), true, false),
+            (0, Some(2), Some(7), true, false),
+            (0, Some(60), None, true, false),
+            (25, None, None, false, true),
+        ] {
+            let mut all = clients();
+            let keys = keys(&mut all);
+            keys.members.get_mut("p").unwrap().age = Duration::from_secs(renewed);
+            keys.leader = leader_lease.map(|lease| super::super::LeaderKey { name: "p".into(), lease });
+            let primary = Primary { name: "p", patroni_age: started.map(Duration::from_secs), has_rival };
+            assert_eq!(may_end(keys, &primary), expected, "{renewed} {started:?} {leader_lease:?}");
+        }
+    }
 
     #[test]
     fn only_a_primary_that_would_notice_is_paused() {

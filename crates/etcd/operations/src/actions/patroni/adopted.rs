@@ -7,6 +7,7 @@ use super::Work;
 use quorate_looking::clients::script::ScriptError;
 use quorate_looking::patroni::host::Instance;
 use quorate_looking::patroni::keys;
+use quorate_looking::patroni::pause::set_timers;
 use quorate_looking::session::{PAUSE, message};
 use quorate_planner::clients::{Api, Patroni, PauseOwner, configuration, departure, operations};
 use quorate_run::task::TaskFailure;
@@ -148,7 +149,8 @@ impl Work<'_> {
         let is_own = before.pause != Some(PauseOwner::Operator);
         if is_own {
             // Only here: on a replica, the timer would end the pause in the v2 API after the primary has left it.
-            primary.set_timer(&self.context, self.resume_after).await;
+            let own = std::slice::from_ref(primary);
+            set_timers(&self.context, own, own, self.resume_after).await;
             self.set_v2_pause(first, true).await?;
         }
         let paused = self.wait_for_v2_pause(old, self.timeout + 2 * before.loop_wait).await;

@@ -3,10 +3,10 @@
 //! Not here: which cluster needs one (`quorate_planner::clients::pause`), and its early end ([`quorate_guard::watch`]).
 
 use super::Work;
-use futures::future::join_all;
 use quorate_etcd::{IdleConnection, MemberCondition};
 use quorate_guard::watch::Pause;
 use quorate_looking::patroni::host::Instance;
+use quorate_looking::patroni::pause::{holder, remove_timers, set_timers};
 use quorate_looking::session::{PAUSE, message};
 use quorate_planner::clients::pause::{Need, Stop, need};
 use quorate_planner::clients::progress::{Progress, Verdict};
@@ -17,6 +17,8 @@ use std::time::{Duration, Instant};
 
 /// The time after which the hosts end a pause that is needed only until a member has stopped.
 const STOP_TIME: Duration = Duration::from_mins(1);
+/// The time that a Patroni needs from its start to its first cycle.
+const START: Duration = Duration::from_secs(5);
 
 impl Work<'_> {
     /// `state: paused`. `member` is the host whose member stops next.
@@ -172,7 +174,7 @@ impl Work<'_> {
             return Ok(());
         }
         if self.armed.is_none_or(|at| at.elapsed() > after / 4) {
-            join_all(instances.iter().map(|it| it.set_timer(&self.context, after))).await;
+            set_timers(&self.context, instances, instances, after).await;
             self.armed = Some(Instant::now());
         }
         self.store.set_pause(prefix, true).await?;
@@ -230,7 +232,7 @@ impl Work<'_> {
         let (resumes, is_marked) = (is_ours(&keys, instances), keys.settings.is_some_and(|it| it.is_marked));
         if resumes
             && !self.call.check
-            && let Some(host) = self.primary_without_lock(instances, &keys).await
+            && let Some(host) = Box::pin(self.primary_without_lock(instances)).await?
         {
             self.keep_pause(instances, &host).await;
             return Ok(());
@@ -247,35 +249,36 @@ impl Work<'_> {
         }
         let was_paused = self.guard.postgres.forget(self.store.session.cluster.name(), prefix);
         if was_paused || self.armed.is_some() || is_marked || instances.iter().any(|it| it.has_pause_file) {
-            join_all(instances.iter().map(|it| it.forget_pause(&self.context))).await;
+            remove_timers(&self.context, instances).await;
         }
         Ok(())
     }
 
-    /// The host on which PostgreSQL takes writes, while no Patroni renews the leader key, and another one could take it.
-    async fn primary_without_lock(&self, instances: &[Instance], keys: &ClusterKeys) -> Option<String> {
-        if !keys.lacks_leader() {
-            return None;
-        }
-
-        let works = |name: &String| keys.members.contains_key(name) && !keys.is_overdue(name);
-        for instance in instances.iter().filter(|it| it.primary && !works(&it.name)) {
-            let has_rival = keys.members.keys().any(works);
-            if has_rival && instance.again(&self.context).await.is_ok_and(|now| now.primary) {
-                return Some(instance.host.clone());
+    /// The host whose primary keeps the pause from ending. A Patroni that runs gets two cycles to show that it works, also
+    /// after an interruption.
+    async fn primary_without_lock(&mut self, instances: &[Instance]) -> Result<Option<String>, TaskFailure> {
+        let began = Instant::now();
+        loop {
+            let read = Instant::now();
+            let keys = self.store.read(&instances[0].prefix).await?;
+            match holder(&self.context, instances, &keys, read).await {
+                Some(it) if it.runs() && began.elapsed() < 2 * keys.loop_wait() + START => {
+                    tokio::time::sleep(PAUSE).await;
+                }
+                found => return Ok(found.map(|it| it.host.clone())),
             }
         }
-        None
     }
 
-    /// Without the pause, a replica would be promoted beside that primary. So the timers must not end it either.
+    /// Without the pause, a replica would be promoted beside that primary. The hosts end it once that is over.
     async fn keep_pause(&mut self, instances: &[Instance], host: &str) {
         let prefix = &instances[0].prefix;
         self.guard.postgres.forget(self.store.session.cluster.name(), prefix);
-        join_all(instances.iter().map(|it| it.forget_pause(&self.context))).await;
+        set_timers(&self.context, instances, instances, self.resume_after.min(STOP_TIME)).await;
         self.warnings.push(format!(
             "PostgreSQL cluster {prefix} stays paused, and has no failover: its primary runs on {host} without a Patroni that \
-             works, so a promotion would make two primaries. Once that Patroni works, or its PostgreSQL is stopped, run {REFRESH}"
+             works, so a promotion would make two primaries. Its hosts end the pause once that Patroni works, or its \
+             PostgreSQL is stopped. {REFRESH} does so, too"
         ));
     }
 }
