@@ -95,6 +95,7 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
     };
 
     match state.as_str() {
+        "locked" => return Box::pin(work.lock()).await,
         "reachable" => return Box::pin(examine::reachable(&work.store.session)).await,
         "configured" => return Box::pin(work.roll()).await,
         _ => {}
@@ -162,6 +163,19 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
+    /// `state: locked`. Without a quorum there is no lock, so that a run can still lead Patroni to other members.
+    async fn lock(&mut self) -> Result<Dict, TaskFailure> {
+        let session = &mut self.store.session;
+        if !self.call.check {
+            let seen = session.look().await;
+            let (name, endpoints) = (session.cluster.name(), session.endpoints(&seen));
+            let locked =
+                self.guard.acquire_run_lock(self.call, name, &session.reach.access, &endpoints, &seen).await;
+            locked.map_err(|refusal| session.refused(refusal))?;
+        }
+        Ok(dict! {"changed" => false})
+    }
+
     /// The Patronis on these hosts.
     async fn find(&mut self, hosts: &[String], required: bool) -> Result<Vec<Instance>, TaskFailure> {
         let mut found = Vec::new();
