@@ -82,11 +82,6 @@ pub(super) fn imports_namesake(playbook: &Path) -> bool {
     std::fs::read_to_string(playbook).is_ok_and(|text| text.lines().any(is_import))
 }
 
-/// Whether a playbook names Quorate as the program that runs it.
-pub(super) fn is_for_quorate(playbook: &Path) -> bool {
-    std::fs::read(playbook).is_ok_and(|text| text.starts_with(b"#!/usr/bin/env -S quorate play"))
-}
-
 /// The name by which `import_playbook` finds one of the program's playbooks, in the form that collections have.
 pub(crate) fn full_name(file: &str) -> String {
     format!("{COLLECTION}{}", file.trim_end_matches(".yml").replace('-', "_"))
@@ -147,7 +142,7 @@ pub(crate) fn operation_playbook(name: &str, inventories: &[String]) -> Result<P
         return Ok(shipped_folder()?.join(name));
     }
     match own_playbook(name) {
-        Some(own) if is_for_quorate(&own) => Ok(own),
+        Some(own) if quorate_inventory::is_for_quorate(&own) => Ok(own),
         // a repository for Ansible may have an etcd-restore.yml that asks nothing
         Some(_) => Ok(shipped_folder()?.join(name)),
         None => Ok(Path::new("playbooks").join(name)),

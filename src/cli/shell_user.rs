@@ -65,7 +65,7 @@ fn playing(name: &str, inventories: &[String]) -> String {
     let own = Path::new(name);
     let is_executable = own.metadata().is_ok_and(|about| about.permissions().mode() & 0o100 != 0);
 
-    if is_executable && project::is_for_quorate(own) && !shipped::contains(&playbook) {
+    if is_executable && quorate_inventory::is_for_quorate(own) && !shipped::contains(&playbook) {
         format!("./{name}")
     } else if playbook.exists() {
         format!("quorate play {}", quote(&playbook.to_string_lossy()))

@@ -65,7 +65,7 @@ fn is_operation(book: &Playbook) -> bool {
     let has_its_name =
         |path: &Path| shipped::playbooks().any(|name| name != "etcd.yml" && path.ends_with(name));
     super::play::locate(&book.path, false)
-        .is_ok_and(|path| has_its_name(&path) && project::is_for_quorate(&path))
+        .is_ok_and(|path| has_its_name(&path) && quorate_inventory::is_for_quorate(&path))
 }
 
 fn unread_variable(name: &str) -> String {

@@ -197,7 +197,7 @@ fn next_looks(cd: &str, option: &str) -> String {
 /// The lines with the commands that create the cluster, for a user in this folder. `option` selects the inventory.
 fn first_commands(folder: &Path, option: &str) -> String {
     let main = folder.join("etcd.yml");
-    let (playbook, create) = if project::is_for_quorate(&main) {
+    let (playbook, create) = if quorate_inventory::is_for_quorate(&main) {
         ("etcd.yml", "./etcd.yml")
     } else if main.exists() || folder.join("playbooks/etcd.yml").exists() {
         // that playbook is another tool's

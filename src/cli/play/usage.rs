@@ -50,7 +50,7 @@ fn source(playbook: &Path) -> Option<String> {
     } else {
         super::locate(playbook.to_str()?, false).ok()?
     };
-    if !project::is_for_quorate(&real) {
+    if !quorate_inventory::is_for_quorate(&real) {
         return None;
     }
     std::fs::read_to_string(real).ok()

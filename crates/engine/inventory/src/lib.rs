@@ -40,4 +40,5 @@ pub use range::{MOST_NAMES, RangeError, expand_host, expand_range};
 pub use show::{SecretDisplay, ShowError, ShowFormat, ShowOptions};
 pub use skipped::Skipped;
 pub use source::LoadedInventory;
+pub use source::script::is_for_quorate;
 pub use vars::{HashBehaviour, Vars, combine_into};

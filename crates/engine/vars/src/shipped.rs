@@ -33,6 +33,11 @@ pub fn are_used() -> bool {
     FOLDER.get().is_some()
 }
 
+/// Whether the working directory is a project that has these playbooks.
+pub fn is_project() -> bool {
+    quorate_inventory::is_for_quorate(Path::new("etcd.yml"))
+}
+
 /// Whether a path leads to one of the unpacked files.
 pub fn contains(path: &Path) -> bool {
     FOLDER.get().is_some_and(|folder| path.starts_with(folder))

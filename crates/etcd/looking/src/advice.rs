@@ -23,7 +23,8 @@ const PATIENCE: Patience =
 
 /// The planner's commands are for users of Quorate's playbooks, so elsewhere a refusal stays as it is.
 fn may_ask(context: &EtcdContext) -> bool {
-    !context.run.is_interrupted() && quorate_vars::shipped::are_used()
+    !context.run.is_interrupted()
+        && (quorate_vars::shipped::are_used() || quorate_vars::shipped::is_project())
 }
 
 /// What the planner needs to name the same cures as `status`.

@@ -11,7 +11,7 @@ mod generator;
 mod host_list;
 mod ini;
 mod plugin;
-mod script;
+pub(crate) mod script;
 mod toml;
 mod yaml;
 
@@ -222,7 +222,7 @@ impl Loader {
             let ignored = name.starts_with('.')
                 || matches!(name.as_str(), "host_vars" | "group_vars" | "vars_plugins")
                 || crate::private::is_private(path, name)
-                || script::is_playbook(&path.join(name))
+                || script::is_for_quorate(&path.join(name))
                 || options.ignored_extensions.iter().any(|extension| name.ends_with(extension.as_str()))
                 || patterns.iter().any(|pattern| pattern.is_match(name).unwrap_or(false));
             !ignored

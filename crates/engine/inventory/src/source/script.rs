@@ -58,8 +58,8 @@ pub(super) fn is_script(path: &Path) -> bool {
     path.metadata().is_ok_and(|data| data.is_file() && data.permissions().mode() & 0o111 != 0)
 }
 
-/// Whether the file is an executable playbook, such as `etcd.yml` beside the inventory of a project.
-pub(super) fn is_playbook(path: &Path) -> bool {
+/// Whether a playbook names Quorate as the program that runs it, as `etcd.yml` beside the inventory of a project does.
+pub fn is_for_quorate(path: &Path) -> bool {
     const FIRST_LINE: &[u8] = b"#!/usr/bin/env -S quorate play";
     let mut start = [0; FIRST_LINE.len()];
     path.is_file()

@@ -6,7 +6,7 @@
 //! **Invariant:** Patroni is ended by SIGKILL. After SIGTERM it stops PostgreSQL, unless it has read the pause from etcd,
 //! which a Patroni that has lost etcd cannot do.
 
-use super::keys::{self, MARK};
+use super::keys;
 use super::sources::Sources;
 use crate::clients::certificates::common_name;
 use crate::clients::script::{self, ScriptError};
@@ -505,48 +505,18 @@ impl Instance {
         self.unit.as_deref().unwrap_or("patroni")
     }
 
-    /// The unit that ends a pause if the controller does not.
-    fn timer(&self) -> String {
-        format!("quorate-resume-{}", self.unit_name().replace('@', "-"))
-    }
-
-    /// Sets a timer that ends a playbook's pause. Its service repeats until it succeeds.
-    pub async fn set_timer(&self, context: &EtcdContext, after: Duration) {
-        let script = r#"systemctl stop "$1.timer" "$1.service" 2>/dev/null
-            systemd-run --quiet --collect --unit="$1" --on-active="$2" --timer-property=AccuracySec=1s \
-              -p Restart=on-failure -p RestartSec=5 -p StartLimitIntervalSec=0 sh -c "$3""#;
-        let (ctl, edit) = (self.ctl(), keys::edit_pause(false));
-        let resume = format!("case $({ctl} show-config) in '') exit 1 ;; *{MARK}:*) {ctl} {edit} ;; esac");
-        self.try_run(context, script, &[&self.timer(), &after.as_secs().to_string(), &resume]).await;
-    }
-
-    /// Removes the timer and the file of a pause that has ended.
-    pub async fn forget_pause(&self, context: &EtcdContext) {
-        self.try_run(
-            context,
-            r#"rm -f "$2.paused"; systemctl stop "$1.timer" "$1.service""#,
-            &[&self.timer(), &self.config],
-        )
-        .await;
-    }
-
     /// Records that the running processes work with this history of etcd, and with the present configuration.
     pub async fn record(&self, context: &EtcdContext, history: &str) {
         let Ok(now) = self.again(context).await else { return };
         let line = format!("{history} {}", if now.knows_config { &now.digest } else { "" });
-        if line != now.recorded {
+        if line != now.recorded && self.state != UnitState::Unreachable {
             let script =
                 r#"mkdir -p /var/lib/quorate && umask 077 && printf '%s\n' "$2" >"/var/lib/quorate/$1""#;
-            self.try_run(context, script, &[self.unit_name(), &line]).await;
-        }
-    }
-
-    /// Runs a script whose failure does no harm: other hosts have a timer, too, and a missing record costs a restart.
-    async fn try_run(&self, context: &EtcdContext, script: &str, args: &[&str]) {
-        if self.state != UnitState::Unreachable
-            && let Err(error) = script::run(context, &self.host, script, args, "").await
-        {
-            tracing::debug!("{}: {error}", self.host);
+            // a missing record only costs a restart
+            if let Err(error) = script::run(context, &self.host, script, &[self.unit_name(), &line], "").await
+            {
+                tracing::debug!("{}: {error}", self.host);
+            }
         }
     }
 }

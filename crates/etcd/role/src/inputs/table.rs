@@ -205,6 +205,8 @@ pub static INPUTS: &[Input] = &[
     of_task("etcd_moved", ResultOf("etcd_volume"), "etcd/tasks/purge.yml", "Whether a purge has moved data aside, for the last line of the run."),
     of_task("etcd_newest", Text, "etcd/tasks/steps/upgrade/check.yml", "The newest release that the host can get."),
     of_task("pg_speaker", Text, "patroni/vars/main.yml", "The host that runs the tasks which run once for each PostgreSQL cluster."),
+    of_task("pg_here", Texts, "patroni/vars/main.yml", "The hosts of the PostgreSQL cluster that are in the run. TLS and the API's password advance only with all."),
+    of_task("pg_fence", ResultOf("copy"), "patroni/tasks/fence.yml", "Whether the run has installed the fence of an old Patroni, which then has to restart."),
     computed_in("pg_dialled", Text, "patroni/vars/main.yml", "The address or name at which others reach the instance."),
     computed_in("pg_etcd_managed", Flag, "patroni/vars/main.yml", "The playbooks create Patroni's user in etcd."),
     computed_in("pg_name", Text, "patroni/vars/main.yml", "The name of the instance in Patroni."),
@@ -212,7 +214,7 @@ pub static INPUTS: &[Input] = &[
     computed_in("pg_ca_text", Text, "patroni/vars/main.yml", "The CA that Patroni gets; empty if it keeps its own."),
     computed_in("pg_certificate_text", Text, "patroni/vars/main.yml", "The certificate that Patroni gets; empty if it keeps its own."),
     computed_in("pg_key_text", Text, "patroni/vars/main.yml", "The key that Patroni gets; empty if it keeps its own."),
-    computed_in("pg_patroni_text", Text, "patroni/tasks/conf.yml", "The configuration of Patroni as the run would write it."),
+    computed_in("pg_patroni_text", Text, "patroni/tasks/roll.yml", "The configuration of Patroni as the run would write it."),
     computed_in("pg_vip_text", Text, "vip_manager/tasks/conf.yml", "The configuration of vip-manager as the run would write it."),
     computed_in("pg_vip_unit_text", Text, "vip_manager/tasks/install.yml", "The unit of vip-manager as the run would write it."),
 ];

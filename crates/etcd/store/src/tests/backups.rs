@@ -88,6 +88,11 @@ impl Project {
     }
 }
 
+/// What a user sets who has no passphrase.
+fn plain(location: &Location) -> Option<bool> {
+    location.is_remote().then_some(true)
+}
+
 /// Runs a test with a folder, and with rsync, whose other host is this one.
 fn in_each_location(test: impl Fn(&Location, &Path)) {
     for host in ["", "host:"] {
@@ -105,7 +110,12 @@ fn second_location_keeps_its_days_and_gets_no_plain_snapshot() {
     in_each_location(|location, there| {
         let (lost, clone) = (Project::new(1, "a b c"), Project::new(1, "a b d"));
         let _saved = ["0101", "0201"].map(|it| lost.save(it));
-        lost.sync(location, None).unwrap();
+        assert_eq!(
+            lost.sync(location, None).is_err(),
+            location.is_remote(),
+            "plain ones stay on this machine"
+        );
+        lost.sync(location, Some(true)).unwrap();
         std::fs::write(there.join("notes.txt"), "").unwrap();
         let _saved = ["0301.vault", "0302.vault", "0303.vault", "0304"].map(|it| clone.save(it));
         std::fs::write(clone.path("0303.vault"), "decrypted in place").unwrap();
@@ -123,7 +133,7 @@ fn second_location_keeps_its_days_and_gets_no_plain_snapshot() {
         assert!(file::is_encrypted(&lost.path("0302.vault")).unwrap());
         lost.sync(location, Some(true)).unwrap();
         lost.save("0306");
-        assert_eq!(lost.sync(location, None).unwrap().copied, [name("0306")]);
+        assert_eq!(lost.sync(location, plain(location)).unwrap().copied, [name("0306")]);
     });
 }
 
@@ -136,7 +146,7 @@ fn projects_in_one_location_keep_their_own_copies() {
             for (ca, project) in projects.iter_mut().enumerate() {
                 project.owner.ca = Some(ca.to_string());
                 project.save(day);
-                assert_eq!(project.sync(location, None).unwrap().copied.len(), 1);
+                assert_eq!(project.sync(location, plain(location)).unwrap().copied.len(), 1);
             }
         }
         for project in &projects {
@@ -158,7 +168,7 @@ fn earlier_data_of_these_hosts_is_advised_before_an_empty_cluster() {
         let (mut lost, mut new) = (Project::new(1, "a"), Project::new(1, "a"));
         (lost.owner.ca, new.owner.ca) = (Some("old".into()), Some("new".into()));
         Facts { revision: 50, ..lost.save("0100") }.write(&lost.path("0100")).unwrap();
-        lost.sync(location, None).unwrap();
+        lost.sync(location, plain(location)).unwrap();
         let facts = new.save("0200");
         for (revision, best) in [(1, "0100"), (2, "0200")] {
             Facts { revision, ..facts.clone() }.write(&new.path("0200")).unwrap();
@@ -172,7 +182,9 @@ fn cut_or_missing_copy_is_found_and_repaired() {
     in_each_location(|location, there| {
         let (project, copy) = (Project::new(1, "a"), there.join(name("0100")));
         let trouble = || Trouble::of(&project.read(Some(location)), Some((&location.to_string(), None)));
-        let cure = || assert_eq!((project.sync(location, None).unwrap().copied.len(), trouble()), (1, None));
+        let cure = || {
+            assert_eq!((project.sync(location, plain(location)).unwrap().copied.len(), trouble()), (1, None));
+        };
         project.save("0100");
         assert!(matches!(trouble(), Some(Trouble::Behind(_))));
         project
@@ -187,7 +199,7 @@ fn cut_or_missing_copy_is_found_and_repaired() {
         assert!(matches!(trouble(), Some(Trouble::CopyMissing { .. })));
         cure();
         std::fs::write(project.path("0100"), "cut").unwrap();
-        assert_eq!(project.sync(location, None).unwrap(), Synced::default());
+        assert_eq!(project.sync(location, plain(location)).unwrap(), Synced::default());
         assert!(project.read(Some(location)).best().unwrap().is_copy);
     });
 }
