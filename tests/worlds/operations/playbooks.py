@@ -98,7 +98,8 @@ def rebuild_by_own_playbook(site: Site, operator: Operator) -> None:
         "lineinfile: { path: /etc/etcd/etcd.conf, regexp: '^initial-cluster-state:', line: 'initial-cluster-state: new' }",
         "systemd: { name: etcd, state: restarted, enabled: true, daemon_reload: true }",
     )
-    result = operator.type("ln -sf $(command -v quorate) ../ansible-playbook && ../ansible-playbook own.yml")
+    command = "../ansible-playbook own.yml -e etcd_safeguard=false"
+    result = operator.type(f"ln -sf $(command -v quorate) ../ansible-playbook && {command}")
     if result.returncode != 0 or 'stops all members of cluster "etcd"' not in operator.printed:
         raise Ending("untrue", "the playbook fails, or the guard does not announce what it does")
     forget_writes(site)
