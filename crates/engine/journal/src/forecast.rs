@@ -341,8 +341,12 @@ impl Forecast {
 
     /// Records the result of a task.
     pub fn ended(&self, key: &ResultKey, host: &str, step: &Step, done: &TaskResult) {
-        let mut inner = self.inner();
         let mut item = item(key, step, done);
+        // check mode has edited the present content of a file that an earlier task changes
+        if item.after.is_some() && self.may_differ_later(host, step).is_some() {
+            item.after = None;
+        }
+        let mut inner = self.inner();
         let mut texts = Vec::new();
         let calls = inner.calls.get(&(step.id, host.to_owned()));
         calls
