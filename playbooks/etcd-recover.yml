@@ -22,7 +22,7 @@
     - ansible.builtin.import_role:
         name: etcd_auth
         tasks_from: due
-      when: etcd_recover | default('') == etcd_cluster
+      when: etcd_recover | default('') == etcd_cluster and not ansible_check_mode
 
 - ansible.builtin.import_playbook: etcd-clients.yml
   when: etcd_recover | default('') != ''

@@ -22,7 +22,7 @@
     - ansible.builtin.import_role:
         name: etcd_auth
         tasks_from: due
-      when: groups.etcd_clients_due is defined and etcd_restore | default('') == etcd_cluster
+      when: groups.etcd_clients_due is defined and etcd_restore | default('') == etcd_cluster and not ansible_check_mode
 
     - name: Report that backup timers may be missing
       ansible.builtin.debug:
