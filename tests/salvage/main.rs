@@ -9,6 +9,7 @@
 
 mod client;
 mod pages;
+mod raise;
 mod trial;
 
 use quorate_agent as _;
@@ -205,8 +206,10 @@ impl Original {
             return Ok(None);
         }
         let failed = |why: &dyn std::fmt::Display| format!("{why}, after {:?}", salvage.map(str_of));
+        let stored = salvage.and_then(|it| it.get("revision")?.as_int());
+        let raised = stored.map_or(0, |before| stored_revision(data) - before);
         let (_etcd, client) = start(data, 100_000).await.map_err(|why| failed(&why))?;
-        let revision = client.put(b"/try", b"", None).await.map_err(|why| failed(&why))? - 1;
+        let revision = client.put(b"/try", b"", None).await.map_err(|why| failed(&why))? - 1 - raised;
         let keys = client.get_prefix(b"/app/", Linearizable).await.map_err(|why| failed(&why))?;
         for lease in keys.iter().filter_map(|key| key.lease) {
             client.lease_keep_alive(lease).await.map_err(|why| failed(&why))?;
@@ -253,6 +256,11 @@ fn module(name: &str, args: Dict) -> Result<Dict, String> {
     let job = Job { module: name.into(), args, ..Job::default() };
     let result = run_local(&job, Arc::new(NoContent), &Cancel::default()).unwrap();
     if result.get("failed").is_some_and(Value::is_truthy) { Err(format!("{result:?}")) } else { Ok(result) }
+}
+
+fn stored_revision(data: &Path) -> i64 {
+    let read = module("etcd_log", dict! {"data" => data.display().to_string(), "state" => "read"}).unwrap();
+    read.get("revision").and_then(Value::as_int).unwrap()
 }
 
 async fn run(seeds: impl Iterator<Item = usize>) {

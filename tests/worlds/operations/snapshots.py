@@ -98,6 +98,9 @@ def undo(site: Site, operator: Operator) -> None:
 def recover(site: Site, operator: Operator) -> None:
     """For `does`, after a fault."""
     operator.request(f"etcd-recover.yml -e etcd_recover={cluster_of(site)}")
+    answers = [site.ask("get /late -w json", host) for host in site.hosts]
+    revisions = [int(json.loads(answer.stdout)["header"]["revision"]) for answer in answers if answer.returncode == 0]
+    expect(min(revisions) > 10**9, f"the revision of a member was not raised: {revisions}")
     if site.databases:
         operator.again("etcd-clients.yml")
 

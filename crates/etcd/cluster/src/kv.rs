@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-pub use etcd_client::{Compare, CompareOp, PutOptions, Txn, TxnOp, TxnOpResponse};
+pub use etcd_client::{Compare, CompareOp, GetOptions, PutOptions, Txn, TxnOp, TxnOpResponse};
 
 use crate::client::MemberClient;
 use crate::error::{Answer, EtcdError};

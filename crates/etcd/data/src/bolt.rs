@@ -105,6 +105,15 @@ pub fn put(file: &File, bucket: &str, changes: &[(&[u8], &[u8])]) -> Result<()> 
     Ok(())
 }
 
+/// Writes a store without keys and members to an empty file.
+pub(crate) fn write_empty(file: &File) -> Result<()> {
+    let mut builder = build::Builder::new(file);
+    ["auth", "key", "lease", "members", "meta"]
+        .iter()
+        .try_for_each(|name| builder.end_bucket(name.as_bytes()))?;
+    builder.finish()
+}
+
 fn page(id: u64, flags: u16, count: usize, body: &[u8]) -> Vec<u8> {
     [&id.to_le_bytes()[..], &flags.to_le_bytes(), &(count as u16).to_le_bytes(), &[0; 4], body].concat()
 }

@@ -29,11 +29,15 @@ pub fn read(database: &Path) -> Result<i64> {
     Ok(highest)
 }
 
-/// Records a compaction at this revision, which has to be higher than the present one.
-pub fn raise(database: &Path, to: i64) -> Result<()> {
+/// Records a compaction at this revision, which has to be higher than the present one. In the same write, `applied`
+/// becomes the index of the last entry of the log that the store has.
+pub fn raise(database: &Path, to: i64, applied: Option<u64>) -> Result<()> {
     let file = File::options().read(true).write(true).open(database)?;
     let value = [&to.to_be_bytes()[..], b"_", &[0; 8]].concat();
-    bolt::put(&file, "meta", &COMPACTIONS.map(|key| (key, &value[..])))
+    let applied = applied.map(u64::to_be_bytes);
+    let mut changes = COMPACTIONS.map(|key| (key, &value[..])).to_vec();
+    changes.extend(applied.as_ref().map(|index| (&b"consistent_index"[..], &index[..])));
+    bolt::put(&file, "meta", &changes)
 }
 
 /// A stored revision: eight bytes, `_`, and the number of the change in its transaction.
@@ -55,10 +59,10 @@ mod tests {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(&file, bolt::fixture::database("key", &values, pages)).unwrap();
             assert_eq!(read(file.path()).unwrap(), 30);
-            raise(file.path(), 5000).unwrap();
+            raise(file.path(), 5000, None).unwrap();
             assert_eq!(read(file.path()).unwrap(), 5000);
             let size = file.as_file().metadata().unwrap().len();
-            raise(file.path(), 1 << 50).unwrap();
+            raise(file.path(), 1 << 50, None).unwrap();
             assert_eq!(read(file.path()).unwrap(), 1 << 50);
             assert_eq!(file.as_file().metadata().unwrap().len(), size, "the bucket has its page already");
             let mut found = Vec::new();

@@ -11,6 +11,7 @@ pub(crate) mod audit;
 pub mod history;
 mod model;
 mod permission;
+pub mod raise;
 mod replay;
 pub mod rewrite;
 
@@ -98,6 +99,11 @@ pub fn segments(directory: &Path) -> io::Result<Vec<PathBuf>> {
     files.retain(|path| path.extension().is_some_and(|end| end == "wal"));
     files.sort();
     Ok(files)
+}
+
+/// The number of a segment, from its name.
+fn sequence(segment: &Path) -> Option<u64> {
+    u64::from_str_radix(segment.file_name()?.to_str()?.split('-').next()?, 16).ok()
 }
 
 impl WalEnd {

@@ -18,6 +18,7 @@ pub mod member;
 pub mod params;
 pub mod question;
 mod reading;
+pub mod revision;
 pub mod runtime;
 mod site;
 pub mod surroundings;

@@ -30,7 +30,8 @@
     tasks_from: address
   when: etcd_runner.has_manifest and etcd_hosts | length == 1
 
-# This also deletes the keys with Patroni's primary, since the data may be older than the last switch.
+# This also deletes the keys with Patroni's primary, since the data may be older than the last switch, and raises the revision,
+# since clients may have seen a higher one.
 - name: Remove all other members from the survivor's log
   etcd_log:
     data: "{{ etcd_data }}"

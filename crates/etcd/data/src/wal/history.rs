@@ -5,13 +5,13 @@
 //! The IDs of the members come from the newest snapshot and the changes after it, as in raft. The store only adds names
 //! and URLs: it may lag behind the log, and the restore of etcd 3.4 leaves the members of the old cluster in it.
 
-use super::{ENTRY, ProtobufField, Records, SNAPSHOT, WalEnd, fields, message, number, segments};
+use super::{ENTRY, ProtobufField, Records, SNAPSHOT, WalEnd, fields, message, number, segments, sequence};
 use crate::bolt;
 use quorate_value::{Value, dict, from_json_str, str_of, to_json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 // Types of changes of the membership.
 pub(super) const ADD_VOTER: u64 = 0;
@@ -78,7 +78,6 @@ pub fn read(log: &Path, snapshots: &Path) -> io::Result<History> {
 
     let mut history = History::default();
     let mut changes: Vec<(u64, Vec<u8>)> = Vec::new();
-    let sequence = |file: &Path| u64::from_str_radix(file.file_name()?.to_str()?.split('-').next()?, 16).ok();
     for (at, file) in files.iter().enumerate() {
         let follows = at == 0 || sequence(&files[at - 1]).and_then(|it| it.checked_add(1)) == sequence(file);
         history.damage = if follows {
@@ -253,6 +252,7 @@ pub(super) fn bytes<'a>(fields: &[(u64, ProtobufField<'a>)], which: u64) -> &'a 
 
 /// A `.snap` file.
 pub(super) struct SnapFile {
+    pub(super) path: PathBuf,
     pub(super) index: u64,
     /// Each member's ID, and whether it is a learner.
     members: Vec<(u64, bool)>,
@@ -279,7 +279,12 @@ impl SnapFile {
         }
         let metadata = fields(bytes(&fields(snapshot), 2));
         let members = voters_and_learners(bytes(&metadata, 1));
-        Some(Self { index: number(&metadata, 2)?, members, v2: bytes(&fields(snapshot), 1).to_vec() })
+        Some(Self {
+            path: path.to_owned(),
+            index: number(&metadata, 2)?,
+            members,
+            v2: bytes(&fields(snapshot), 1).to_vec(),
+        })
     }
 }
 
@@ -334,8 +339,7 @@ pub(super) fn change(kind: u64, id: u64, context: &str) -> Vec<u8> {
 /// Commits the whole log, and appends the removal of every other member, as `--force-new-cluster` does. If `peer` is not
 /// the member's URL, it becomes so. The member then starts as a cluster of one, with its usual settings.
 ///
-/// The keys in `deleted` are deleted by entries of the log, too: members that join later may get the log instead of the
-/// store, and would miss a change of the store.
+/// The keys in `deleted` are deleted by entries of the log, too, since earlier entries may write them.
 pub fn remove_others(
     log: &Path,
     snapshots: &Path,

@@ -13,7 +13,7 @@ use crate::bolt::remains::Remains;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Write as _};
+use std::io::{self, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 /// The field of a request with which a member publishes its name and its URLs.
@@ -119,23 +119,34 @@ impl Entries {
     /// Writes the log and the snapshot for a store, or for none, into the directory `member`. `old` has the `.snap` files.
     pub fn write(&self, store: Option<&Remains<'_>>, old: &Path, member: &Path) -> io::Result<()> {
         let (applied, term) = store.map_or((0, 0), |it| (it.applied(), it.number("term")));
-        let (own, term, reach) = (self.seen.member, term.max(self.seen.term), self.reach(applied));
+        let (own, term) = (self.seen.member, term.max(self.seen.term));
         let (mut file, mut sum) = create(&member.join("wal"), own, self.seen.cluster)?;
         let mut write = |kind, data: &[u8]| file.write_all(&frame(kind, data, &mut sum));
         let earlier = store.and_then(|_| SnapFile::all(old).next());
         if let Some(store) = store {
-            write(SNAPSHOT, &write_snapshot(store, term, earlier.as_ref(), &member.join("snap"))?)?;
+            let snap = File::create_new(member.join("snap").join(file_name(term, applied, "snap")))?;
+            write(SNAPSHOT, &write_snapshot(store, (term, applied), own, earlier.as_ref(), &snap)?)?;
         }
+        let mut last = applied;
+        self.unapplied(store, earlier.as_ref(), |kind, data| {
+            last += 1;
+            write(ENTRY, &entry(kind, term, last, data))
+        })?;
+        write(STATE, &message(&[(1, Number(term)), (2, Number(own)), (3, Number(last))]))?;
+        file.into_inner()?.sync_all()
+    }
+
+    /// Visits the type and the data of each entry that has to follow a snapshot of this store.
+    pub(super) fn unapplied(
+        &self,
+        store: Option<&Remains<'_>>,
+        earlier: Option<&SnapFile>,
+        mut append: impl FnMut(u64, &[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (own, applied) = (self.seen.member, store.map_or(0, Remains::applied));
+        let reach = self.reach(applied);
         let stored = store.and_then(|it| it.bucket("cluster").find(|(key, _)| *key == b"clusterVersion"));
         let has_v2 = stored.and_then(|(_, release)| minor_release(release)).or(self.release) < Some(6);
-        let mut last = applied;
-        let mut append = |kind, data: &[u8]| {
-            last += 1;
-            write(
-                ENTRY,
-                &message(&[(1, Number(kind)), (2, Number(term)), (3, Number(last)), (4, Bytes(data))]),
-            )
-        };
         for_each_record(&self.files, 0, |place, record| {
             let entry = fields(record.data);
             let (kind, index) = (number(&entry, 1).unwrap_or(0), number(&entry, 3).unwrap_or(0));
@@ -144,7 +155,7 @@ impl Entries {
             // leader sets the release again, too, and 3.7 cannot read how 3.5 has done so
             let is_wanted = match v2_path(&request) {
                 Some(path) => {
-                    has_v2 && !path.starts_with(b"/0/") && earlier.as_ref().is_none_or(|it| index > it.index)
+                    has_v2 && !path.starts_with(b"/0/") && earlier.is_none_or(|it| index > it.index)
                 }
                 None => index > applied && request.iter().all(|(tag, _)| *tag != PUBLISHES),
             };
@@ -155,19 +166,25 @@ impl Entries {
         append(
             1,
             &change(ADD_VOTER, own, &json!({"id": own, "peerURLs": ["http://localhost:1"]}).to_string()),
-        )?;
-        write(STATE, &message(&[(1, Number(term)), (2, Number(own)), (3, Number(last))]))?;
-        file.into_inner()?.sync_all()
+        )
     }
+}
+
+pub(super) fn entry(kind: u64, term: u64, index: u64, data: &[u8]) -> Vec<u8> {
+    message(&[(1, Number(kind)), (2, Number(term)), (3, Number(index)), (4, Bytes(data))])
+}
+
+/// Writes the records with which each file of a log begins.
+pub(super) fn begin(file: &mut impl Write, member: u64, cluster: u64, sum: &mut u32) -> io::Result<()> {
+    file.write_all(&frame(CHECKSUM, &[], sum))?;
+    file.write_all(&frame(METADATA, &message(&[(1, Number(member)), (2, Number(cluster))]), sum))
 }
 
 /// Begins a log without entries in an empty directory. Also returns its checksum so far.
 fn create(directory: &Path, member: u64, cluster: u64) -> io::Result<(BufWriter<File>, u32)> {
     let (mut file, mut sum) = (BufWriter::new(File::create_new(directory.join(file_name(0, 0, "wal")))?), 0);
-    let pair = |first, second| message(&[(1, Number(first)), (2, Number(second))]);
-    for (kind, data) in [(CHECKSUM, Vec::new()), (METADATA, pair(member, cluster)), (SNAPSHOT, pair(0, 0))] {
-        file.write_all(&frame(kind, &data, &mut sum))?;
-    }
+    begin(&mut file, member, cluster, &mut sum)?;
+    file.write_all(&frame(SNAPSHOT, &message(&[(1, Number(0)), (2, Number(0))]), &mut sum))?;
     Ok((file, sum))
 }
 
@@ -202,24 +219,25 @@ fn for_each_record(
     Ok(())
 }
 
-fn file_name(first: u64, second: u64, extension: &str) -> String {
+pub(super) fn file_name(first: u64, second: u64, extension: &str) -> String {
     format!("{first:016x}-{second:016x}.{extension}")
 }
 
 /// The key of a request of the v2 API, which is in the log by itself or inside of another request. These keys are only
 /// in the `.snap` files and in the log.
-fn v2_path<'a>(request: &[(u64, super::ProtobufField<'a>)]) -> Option<&'a [u8]> {
+pub(super) fn v2_path<'a>(request: &[(u64, super::ProtobufField<'a>)]) -> Option<&'a [u8]> {
     let second = Some(bytes(request, 2)).filter(|it| !it.is_empty())?;
     let is_method = second.iter().all(u8::is_ascii_uppercase);
     Some(if is_method { bytes(request, 3) } else { bytes(&fields(second), 3) })
 }
 
 /// Writes a `.snap` file with the members of the store and the v2 keys of an earlier one. Returns its record for the log.
-fn write_snapshot(
+pub(super) fn write_snapshot(
     store: &Remains<'_>,
-    term: u64,
+    (term, index): (u64, u64),
+    own: u64,
     earlier: Option<&SnapFile>,
-    directory: &Path,
+    mut file: &File,
 ) -> io::Result<Vec<u8>> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (mut members, mut ids) = (serde_json::Map::new(), Vec::new());
@@ -231,6 +249,12 @@ fn write_snapshot(
         members.insert(id.clone(), json!({"Path": format!("/0/members/{id}"), "Children": parts}));
     }
     let mut cluster = json!({"members": {"Path": "/0/members", "Children": members}});
+    // etcd turns a removed member away, which then exits
+    let removed =
+        store.bucket("members_removed").map(|(id, _)| text(id)).filter(|id| *id != format!("{own:x}"));
+    let removed: serde_json::Map<_, _> =
+        removed.map(|id| (id.clone(), json!({"Path": format!("/0/removed_members/{id}")}))).collect();
+    cluster["removed_members"] = json!({"Path": "/0/removed_members", "Children": removed});
     if let Some((_, version)) = store.bucket("cluster").find(|(key, _)| *key == b"clusterVersion") {
         cluster["version"] = json!({"Path": "/0/version", "Value": text(version)});
     }
@@ -240,10 +264,9 @@ fn write_snapshot(
     let mut v2 = v2
         .unwrap_or_else(|| json!({"Root": {"Path": "/", "Children": {"1": {"Path": "/1", "Children": {}}}}}));
     v2["Root"]["Children"]["0"] = json!({"Path": "/0", "Children": cluster});
-    let (ids, index) = (message(&ids), store.applied());
+    let ids = message(&ids);
     let metadata = message(&[(1, Bytes(&ids)), (2, Number(index)), (3, Number(term))]);
     let snapshot = message(&[(1, Bytes(v2.to_string().as_bytes())), (2, Bytes(&metadata))]);
-    let mut file = File::create_new(directory.join(file_name(term, index, "snap")))?;
     file.write_all(&message(&[(1, Number(extend_checksum(0, &snapshot).into())), (2, Bytes(&snapshot))]))?;
     file.sync_all()?;
     Ok(message(&[(1, Number(index)), (2, Number(term)), (3, Bytes(&ids))]))

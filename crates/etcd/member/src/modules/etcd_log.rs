@@ -31,7 +31,7 @@ static SPEC: Spec = Spec::new(
         "`committed`: marks all log entries as committed and makes a learner a voting member. Use it only for the one member \
          that starts with `force-new-cluster`: etcd would drop the uncommitted entries, and cannot form a new cluster from a \
          learner. `alone`: the same, and removes all other members, so that the member starts as a cluster of one without \
-         that setting; it deletes the keys with Patroni's primary. If the data is damaged, it is rebuilt from what can be read, and \
+         that setting; it deletes the keys with Patroni's primary, and raises the revision above any that a client has seen. If the data is damaged, it is rebuilt from what can be read, and \
          `damaged` is where the former files are. `tried`: only returns in `trial` whether etcd would start with such rebuilt data. `restored`: for data restored from a snapshot. Hides the keys in which Patroni recorded its primary, because a \
          replica that finds its own name there becomes a second primary. `emptied`: empties the keys with Patroni's settings and \
          system identifier, so that running Patronis keep theirs; `etcd_patroni` with `state: restored` fills them. `raised`: raises the data's revision to `revision`, and \
@@ -83,14 +83,23 @@ impl Module for EtcdLog {
         let log_dir = log_directory(ctx, &member, &process, args.text("unit"));
         let log_error = |error: std::io::Error| {
             Failure::new(format!(
-                "cannot mark the entries of the log in {} as committed: {error}",
+                "cannot prepare the log in {} for a new cluster: {error}",
                 log_dir.display()
             ))
         };
         let leave_alone = |member: &Path, log: &Path| {
             let database = member.join("snap/db");
             let keys = if database.exists() { patroni::outdated(&database)? } else { Vec::new() };
-            wal::history::remove_others(log, &member.join("snap"), args.nonempty("peer"), &keys)
+            let snapshots = member.join("snap");
+            let before = wal::history::read(log, &snapshots)?;
+            let own = before.members.get(&before.end.member);
+            let own = own.ok_or_else(|| std::io::Error::other("its member was removed from the cluster"))?;
+            // the members are those of the store from now on, where a restore of etcd 3.4 has not put this one
+            let former = Some(&own.peer_urls).filter(|urls| urls.len() == 1).map(|urls| urls[0].as_str());
+            wal::raise::raise(log, &snapshots, jiff::Timestamp::now().as_second())?;
+            let (_, end) =
+                wal::history::remove_others(log, &snapshots, args.nonempty("peer").or(former), &keys)?;
+            Ok((before.end, end))
         };
         if args.text("state") == "tried" {
             let rehearse = |left: &salvage::Salvage<'_>| {
@@ -188,7 +197,7 @@ fn raise_revision(ctx: &Ctx, data: &Path, database: &Path, to: Option<i64>) -> R
         |error| Failure::new(format!("cannot raise the revision of {}: {error}", database.display()));
     let before = revision::read(database).map_err(failed)?;
     if before < to && !ctx.check {
-        revision::raise(database, to).map_err(failed)?;
+        revision::raise(database, to, None).map_err(failed)?;
     }
     Ok(Outcome::changed_if(before < to).with("revision", before.max(to)))
 }

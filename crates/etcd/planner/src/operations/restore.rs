@@ -9,19 +9,14 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use quorate_host::revision::{JUMP, unseen};
+
 use super::{Planned, ROOM_FOR_LOG};
 use crate::clients::secrets::{UNPACK, VAULT};
 use crate::command::RECOVER;
 use crate::facts::{CONFIGURATION, Health, Mark, MemberReport, Process, SalvageSource};
 use crate::state::{Data, Host, State};
 use crate::{Circumstances, Hazard, ProjectKeys, Reason, Release, Request, Restore, Runtime, Step};
-
-/// 2020-01-01, in seconds since 1970.
-const EPOCH: i64 = 1_577_836_800;
-/// More than etcd can write.
-const REVISIONS_PER_SECOND: i64 = 100_000;
-/// A revision this much higher is not reached by writes, but by a restore.
-const JUMP: i64 = 1_000_000_000;
 
 const NEW_CA: &str =
     "To create a new CA instead, which locks all present clients out: -e etcd_restore_new_ca=true";
@@ -323,12 +318,8 @@ impl<'a> State<'a> {
         stored.chain(self.facts.cluster.revision).filter(|revision| *revision < 1 << 62).max()
     }
 
-    /// The old data may be lost, so the revision comes from the clock, unless the data has a higher one.
     fn new_revision(&self, request: &Restore) -> i64 {
-        let highest = self.known_revision().max(request.snapshot.revision).unwrap_or(0).min(1 << 62);
-        let by_clock = (request.now - EPOCH).saturating_mul(REVISIONS_PER_SECOND);
-        // a revision ahead of the clock would be too high for a later restore without data, so the margin is small
-        if by_clock > highest + REVISIONS_PER_SECOND { by_clock } else { highest + JUMP }
+        unseen(self.known_revision().max(request.snapshot.revision).unwrap_or(0), request.now)
     }
 
     /// Adds the steps after the start: alarms that were in the snapshot, clients, and learners.
