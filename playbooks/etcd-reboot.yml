@@ -7,7 +7,7 @@
 # reboots: its member has caught up, and its replica replicates. If the run is interrupted, run it again for the remaining hosts.
 ---
 - name: etcd-reboot
-  hosts: etcd:pgsql:etcd_clients    # of the last group, only hosts with a Patroni reboot
+  hosts: etcd:pgsql:etcd_clients:postgres_of_others    # of the last two groups, only hosts with a Patroni reboot
   gather_facts: false
   become: true
   any_errors_fatal: true

@@ -1,6 +1,6 @@
 //! Finds the endpoints in the files of clients, for `status` and `doctor`.
 //!
-//! In: the inventory's groups `etcd`, `pgsql` and `etcd_clients`, and other hosts with `pg_cluster`. Out: [`HostAnswers`] by host.
+//! In: the inventory's hosts with a member or a client. Out: [`HostAnswers`] by host.
 //!
 //! The files in which clients have endpoints are those of the role `etcd_clients`.
 
@@ -17,8 +17,6 @@ use quorate_planner::clients::endpoints::{self, ClientEndpoint, Keeper, pair};
 use quorate_value::{FileId, Value, str_of};
 use quorate_vars::render;
 use std::collections::{BTreeMap, BTreeSet};
-
-const HOSTS: &str = "etcd:pgsql:etcd_clients";
 
 /// For each host, the endpoints in its files, or the reason why they are unknown.
 #[derive(Debug, Default)]
@@ -60,15 +58,9 @@ pub(super) fn client_urls(seen: &Observation) -> Vec<String> {
 
 /// The hosts of the inventory that may have clients.
 fn hosts(guard: &EtcdContext) -> Vec<String> {
-    let inventory = guard.run.shared.inventory();
-    let mut hosts: Vec<String> =
-        inventory.select(HOSTS).hosts.into_iter().map(|id| inventory.host_name(id).to_string()).collect();
-    drop(inventory);
-
-    let mut of_others = clients::postgres_of_others(guard);
-    of_others.retain(|host| !hosts.contains(host));
-    hosts.append(&mut of_others);
-    hosts
+    let of_clients = clients::all_client_hosts(guard).into_iter().map(|host| host.name);
+    let all: BTreeSet<String> = clients::group(guard, "etcd").into_iter().chain(of_clients).collect();
+    all.into_iter().collect()
 }
 
 /// Asks all of [`hosts`].

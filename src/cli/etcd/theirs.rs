@@ -11,6 +11,7 @@ mod pigsty;
 
 use crate::cli::common::Project;
 use crate::cli::error::CommandError;
+use quorate_looking::clients::has_patroni;
 use quorate_value::Dict;
 use quorate_vars::{InventoryAddition, shipped};
 use std::path::Path;
@@ -32,13 +33,27 @@ pub(crate) fn adapt_for_playbook(project: &Project, playbook: &Path) -> Result<(
     if !name.starts_with("etcd-") || !shipped::contains(playbook) {
         return Ok(());
     }
+    group_databases(project)?;
     if WITHOUT_FILES.contains(&&*name) {
         return adapt(project);
     }
     if pigsty::PROCEDURES.contains(&&*name) {
         pigsty::adapt_for_procedure(project, playbook)?;
     }
+    match &*name {
+        "etcd-reboot.yml" => pigsty::adapt(project)?,
+        "etcd-monitor.yml" => pigsty::refuse_monitor(project)?,
+        _ => {}
+    }
     found::refuse(project)
+}
+
+/// Puts the hosts of another project's Patronis into one group, by which plays select them.
+fn group_databases(project: &Project) -> Result<(), CommandError> {
+    let listed = [hosts_of(project, "pgsql"), hosts_of(project, "etcd_clients")].concat();
+    let mut hosts = hosts_of(project, "all");
+    hosts.retain(|host| !listed.contains(host) && has_patroni(&project.shared.host_inventory(host)));
+    hosts.iter().try_for_each(|host| add(project, host, "postgres_of_others", Dict::new()))
 }
 
 /// For a command that writes no file on a host.

@@ -339,7 +339,9 @@ impl Cause {
             Self::Client(Fault::TimerStopped(_) | Fault::TimerFailed(_))
             | Self::BackupTrouble { .. }
             | Self::NoBackup => "no-backup",
-            Self::Client(Fault::Unread(_) | Fault::Unlisted(_)) => "client-not-checked",
+            Self::Client(
+                Fault::Unread(_) | Fault::Unlisted(_) | Fault::Silent(_) | Fault::NotUnderstood { .. },
+            ) => "client-not-checked",
             Self::Client(Fault::TwoPrimaries { .. }) => "two-primaries",
             Self::Client(Fault::TwoHolders { .. }) => "two-holders",
             Self::Client(_) | Self::ClientSays { .. } | Self::ClientsApart { .. } => "client",

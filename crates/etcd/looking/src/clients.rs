@@ -10,6 +10,7 @@ mod auth;
 pub mod certificates;
 mod connections;
 mod credentials;
+mod hosts;
 mod kubernetes;
 pub mod logins;
 mod plan;
@@ -21,25 +22,29 @@ mod traces;
 mod verify;
 mod watches;
 
+pub use hosts::{
+    ClientHost, all_client_hosts, client_hosts, has_patroni, hosts, postgres_hosts, postgres_of_others,
+};
+use hosts::{first_cluster, other_hosts};
 pub use plan::plan;
 pub use review::review;
 
 use crate::context::cluster::{Cluster, EtcdContext, expression, flag, text, value};
-use crate::patroni::host::Instance;
+use crate::patroni::host::{Instance, Survey};
 use crate::patroni::keys;
 use crate::pigsty::Checkout;
 use crate::reach::ClusterConnections;
 use futures::future::join_all;
 use quorate_etcd::error::Answer;
 use quorate_etcd::rbac::AuthState;
-use quorate_etcd::{Access, EtcdError, MemberClient, Observation};
+use quorate_etcd::{Access, MemberClient, Observation};
 use quorate_host::Question;
 use quorate_planner::clients::auth::AuthFacts;
 use quorate_planner::clients::endpoints::{ClientEndpoint, Keeper, is_loopback, name};
 use quorate_planner::clients::kubernetes::ApiServer;
-use quorate_planner::clients::{Api, Clients, Patroni, Timer, Unlisted, WantedClients};
+use quorate_planner::clients::{Clients, Owner, Patroni, Seen, Timer, Unknown, Unlisted, WantedClients};
 use quorate_value::{Value, str_of};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The hosts of a group.
@@ -58,9 +63,11 @@ pub fn keeper(context: &EtcdContext, host: &str, file: &str) -> Keeper {
         None if Checkout::is_used(context) => Keeper::Quorate,
         Some("etcdctl.sh") if !flag(&context.scope(host), "etcd_keep") => Keeper::Quorate,
         Some(_) => Keeper::Owner,
-        None if is_in("pgsql") || is_in("etcd_clients") => Keeper::Quorate,
-        None if postgres_of_others(context).iter().any(|other| other == host) => Keeper::Owner,
-        None => Keeper::Unlisted,
+        None => match all_client_hosts(context).iter().find(|it| it.name == host).map(|it| it.owner) {
+            Some(Owner::Quorate | Owner::Imported) => Keeper::Quorate,
+            Some(Owner::Project) => Keeper::Owner,
+            Some(Owner::Unlisted) | None => Keeper::Unlisted,
+        },
     }
 }
 
@@ -79,53 +86,6 @@ pub async fn add_addresses(context: &EtcdContext, host: &str, found: &mut [Clien
     for endpoint in found {
         endpoint.addresses.clone_from(&addresses);
     }
-}
-
-/// The cluster that clients use by default: the first one by name.
-fn first_cluster(context: &EtcdContext) -> Option<String> {
-    group(context, "etcd").iter().filter_map(|host| text(&context.scope(host), "etcd_cluster")).min()
-}
-
-/// The hosts of a group that use this cluster: `variable` names it, or it is the default.
-fn hosts_using(context: &EtcdContext, cluster: &str, name: &str, variable: &str) -> Vec<String> {
-    let mut hosts = group(context, name);
-    if !hosts.is_empty() {
-        let first = first_cluster(context);
-        hosts
-            .retain(|it| text(&context.scope(it), variable).as_deref().or(first.as_deref()) == Some(cluster));
-    }
-    hosts
-}
-
-/// The hosts of the group `pgsql` whose Patroni uses this cluster, by the rule of the role `patroni`.
-pub fn postgres_hosts(context: &EtcdContext, cluster: &str) -> Vec<String> {
-    let mut hosts = hosts_using(context, cluster, "pgsql", "pg_etcd_cluster");
-    hosts.retain(|host| text(&context.scope(host), "pg_cluster").is_some());
-    hosts
-}
-
-/// The hosts of the group `etcd_clients` that use this cluster.
-fn other_hosts(context: &EtcdContext, cluster: &str) -> Vec<String> {
-    hosts_using(context, cluster, "etcd_clients", "etcd_client_of")
-}
-
-/// The hosts that have a Patroni of another project, such as Pigsty: they have `pg_cluster` and `pg_seq`, in any group
-/// but `pgsql` and `etcd_clients`. Quorate examines and pauses these Patronis, and never writes their files.
-pub fn postgres_of_others(context: &EtcdContext) -> Vec<String> {
-    let listed = [group(context, "pgsql"), group(context, "etcd_clients")].concat();
-    let has_patroni = |host: &String| {
-        let variables = context.run.shared.host_inventory(host);
-        variables.contains_key("pg_cluster") && variables.contains_key("pg_seq")
-    };
-
-    let mut hosts = group(context, "all");
-    hosts.retain(|host| !listed.contains(host) && has_patroni(host));
-    hosts
-}
-
-/// The hosts that the inventory has as clients of this cluster.
-pub fn hosts(context: &EtcdContext, cluster: &str) -> Vec<String> {
-    [postgres_hosts(context, cluster), other_hosts(context, cluster)].concat()
 }
 
 /// All clusters of the inventory.
@@ -162,41 +122,47 @@ pub fn wanted(context: &EtcdContext, cluster: &Cluster) -> WantedClients {
 /// What the hosts of a cluster's clients have answered.
 #[derive(Default)]
 pub struct Inspected {
-    /// Each Patroni, and whether its host is in the group `pgsql`.
-    instances: Vec<(Instance, bool)>,
-    /// The hosts that the inventory has as clients of the cluster.
-    listed: Vec<String>,
-    failures: Vec<(String, String)>,
+    instances: Vec<Instance>,
+    unknown: Vec<Unknown>,
     api_servers: Vec<ApiServer>,
 }
 
 /// Inspects the hosts that the inventory has as clients of the cluster, and `more`. Waits for at most `limit`.
 pub async fn inspect(context: &EtcdContext, cluster: &str, more: &[String], limit: Duration) -> Inspected {
-    let (postgres, others) = (postgres_hosts(context, cluster), other_hosts(context, cluster));
-    let hosts: BTreeSet<String> =
-        [&postgres[..], &others, &postgres_of_others(context), more].concat().into_iter().collect();
-    crate::report::meet(context, &hosts.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let answers = hosts.iter().map(|host| tokio::time::timeout(limit, Instance::inspect(context, host)));
-    let servers = others.iter().map(|host| tokio::time::timeout(limit, kubernetes::inspect(context, host)));
-    let (answers, servers) = tokio::join!(join_all(answers), join_all(servers));
-    let api_servers = servers.into_iter().flatten().flatten().collect();
+    let listed = client_hosts(context, cluster);
+    let mut hosts: BTreeMap<&str, Owner> = more.iter().map(|host| (host.as_str(), Owner::Unlisted)).collect();
+    // For a host of both groups, `pgsql` counts.
+    hosts.extend(listed.iter().rev().map(|host| (host.name.as_str(), host.owner)));
+    crate::report::meet(context, &hosts.keys().copied().collect::<Vec<_>>()).await;
+
+    let survey = async |host: &str| match tokio::time::timeout(limit, Survey::of(context, host)).await {
+        Ok(answer) => answer,
+        // A host that is only slow gets another try.
+        Err(_) if super::report::is_alive(context, host).await => Box::pin(Survey::of(context, host)).await,
+        Err(_) => Ok(Survey::of_silent(context, host)),
+    };
+    let imported = listed.iter().filter(|host| host.owner == Owner::Imported);
+    let servers = imported.map(|host| tokio::time::timeout(limit, kubernetes::inspect(context, &host.name)));
+    let (answers, servers) = tokio::join!(join_all(hosts.keys().map(|host| survey(host))), join_all(servers));
+
     let mut inspected =
-        Inspected { api_servers, listed: [&postgres[..], &others].concat(), ..Inspected::default() };
-    for (host, answer) in hosts.iter().zip(answers) {
-        let answer = match answer {
-            Ok(answer) => answer,
-            // A host that is only slow gets another try.
-            Err(_) if super::report::is_alive(context, host).await => {
-                Box::pin(Instance::inspect(context, host)).await
-            }
-            Err(_) => Ok(Instance::of_inventory(context, host).into_iter().collect()),
-        };
-        match answer {
-            Ok(found) => {
-                inspected.instances.extend(found.into_iter().map(|it| (it, postgres.contains(host))));
-            }
-            Err(error) => inspected.failures.push((host.clone(), error.to_string())),
+        Inspected { api_servers: servers.into_iter().flatten().flatten().collect(), ..Inspected::default() };
+    for ((host, owner), answer) in hosts.into_iter().zip(answers) {
+        let Survey { mut instances, mut unknown } = answer.unwrap_or_else(|error| Survey {
+            instances: Vec::new(),
+            unknown: vec![Seen::Failure(error.to_string())],
+        });
+        // Silence says nothing about a host that is not known to have a client.
+        unknown.retain(|seen| *seen != Seen::Nothing || owner != Owner::Unlisted);
+        for instance in &mut instances {
+            instance.facts.owner = owner;
         }
+        inspected.instances.extend(instances);
+        inspected.unknown.extend(unknown.into_iter().map(|seen| Unknown {
+            host: host.to_owned(),
+            owner,
+            seen,
+        }));
     }
     inspected
 }
@@ -231,12 +197,23 @@ async fn takes_certificates(client: &MemberClient, access: &Access) -> bool {
     !Box::pin(read).await.is_err_and(|error| error.is_answer(&Answer::UserNameEmpty))
 }
 
+/// Reads the keys below those of the prefixes that `clients` lacks.
+async fn read_keys(client: &MemberClient, prefixes: BTreeSet<String>, clients: &mut Clients) {
+    for prefix in prefixes {
+        if !clients.keys.contains_key(&prefix)
+            && let Ok(found) = keys::read(client, &prefix).await
+        {
+            clients.keys.insert(prefix, found);
+        }
+    }
+}
+
 impl Inspected {
-    /// Adds what etcd has: Patroni's keys, and the state of authentication.
+    /// Adds what etcd has: Patroni's keys, the Patronis of which only these are known, and the state of authentication.
     pub async fn with_keys(&self, reach: &ClusterConnections, seen: &Observation) -> Clients {
         let known = keys::known(&reach.spec, Some(seen));
         let mut clients = Clients {
-            uninspected: self.failures.clone(),
+            unknown: self.unknown.clone(),
             api_servers: self
                 .api_servers
                 .iter()
@@ -246,63 +223,54 @@ impl Inspected {
             releases: keys::releases(seen),
             ..Clients::default()
         };
+        let mut live = Vec::new();
         if let Some(client) = voter(reach, seen).await {
-            let prefixes: BTreeSet<String> = self.instances.iter().map(|(it, _)| it.prefix.clone()).collect();
-            for prefix in prefixes {
-                if let Ok(found) = keys::read(&client, &prefix).await {
-                    clients.keys.insert(prefix, found);
-                }
-            }
-            clients.auth = auth_state(&client, version_of(&client, reach, seen)).await;
-            let has_tls = self.instances.iter().any(|(it, _)| it.has_tls);
-            if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled && has_tls) {
-                auth.takes_certificates = takes_certificates(&client, &reach.access).await;
-            }
+            let ((), registered) = tokio::join!(
+                Box::pin(self.read_store(&client, reach, seen, &mut clients)),
+                Box::pin(keys::live(&client))
+            );
+            clients.unsearched = registered.as_ref().err().map(ToString::to_string);
+            live = registered.unwrap_or_default();
+            let prefixes =
+                live.iter().filter_map(|it| Some(format!("{}/", it.key.rsplit_once("/members/")?.0)));
+            read_keys(&client, prefixes.collect(), &mut clients).await;
         }
-        for (it, is_listed) in &self.instances {
-            if it.uses(&known, *is_listed)
-                || clients.keys.get(&it.prefix).is_some_and(|keys| it.has_key_in(keys))
-            {
-                clients.add(it, &known);
-            } else if self.listed.contains(&it.host) && it.api == Api::V3 {
-                clients.add_without_key(it);
-            } else if it.is_stuck() {
-                clients.strays.push(it.facts.clone());
-            }
+        for it in &self.instances {
+            clients.add(it, &known, it.uses(&known, it.owner == Owner::Quorate));
         }
-        clients
-    }
 
-    /// The same, and the Patronis of which only their keys are known.
-    async fn with_unlisted(
-        &self,
-        reach: &ClusterConnections,
-        seen: &Observation,
-    ) -> (Clients, Option<EtcdError>) {
-        let live = async {
-            match voter(reach, seen).await {
-                Some(client) => keys::live(&client).await,
-                None => Ok(Vec::new()),
-            }
-        };
-        let (mut clients, live) = tokio::join!(Box::pin(self.with_keys(reach, seen)), Box::pin(live));
         // A Patroni that has got another name leaves the key of its former one.
         let is_of = |live: &Unlisted, patroni: &Patroni| {
             let name = live.key.strip_prefix(&patroni.prefix).and_then(|rest| rest.strip_prefix("members/"));
             let key = name.and_then(|name| clients.keys.get(&patroni.prefix)?.members.get(name));
             patroni.key() == live.key || key.is_some_and(|key| key.api_address == patroni.api_address)
         };
-        let others = live.iter().flatten().filter(|live| !clients.patronis.iter().any(|it| is_of(live, it)));
-        let others = others.cloned().collect();
-        clients.unlisted = others;
-        (clients, live.err())
+        live.retain(|live| !clients.patronis.iter().any(|it| is_of(live, it)));
+        clients.unknown.extend(live.into_iter().map(Unknown::from));
+        clients
+    }
+
+    /// Reads the keys of the instances, and the state of authentication.
+    async fn read_store(
+        &self,
+        client: &MemberClient,
+        reach: &ClusterConnections,
+        seen: &Observation,
+        clients: &mut Clients,
+    ) {
+        read_keys(client, self.instances.iter().map(|it| it.prefix.clone()).collect(), clients).await;
+        clients.auth = auth_state(client, version_of(client, reach, seen)).await;
+        let has_tls = self.instances.iter().any(|it| it.has_tls);
+        if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled && has_tls) {
+            auth.takes_certificates = takes_certificates(client, &reach.access).await;
+        }
     }
 
     /// The instances of these Patronis.
     fn instances_of(&self, patronis: &[&Patroni]) -> Vec<Instance> {
         let is_named =
             |it: &&Instance| patronis.iter().any(|one| one.host == it.host && one.key() == it.key());
-        self.instances.iter().map(|(it, _)| it).filter(is_named).cloned().collect()
+        self.instances.iter().filter(is_named).cloned().collect()
     }
 
     /// Whether the PostgreSQL of one of these Patronis takes writes.
@@ -319,7 +287,7 @@ impl Inspected {
         seen: &Observation,
         limit: Duration,
     ) -> Clients {
-        let (mut clients, _) = self.with_unlisted(reach, seen).await;
+        let mut clients = self.with_keys(reach, seen).await;
         if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled) {
             auth.members = certificates::member_names(context, cluster, limit).await;
         }

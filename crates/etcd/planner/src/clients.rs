@@ -29,6 +29,7 @@ pub mod progress;
 pub mod risks;
 mod rivals;
 pub mod secrets;
+mod unknown;
 
 use std::collections::BTreeMap;
 
@@ -38,20 +39,17 @@ pub use keys::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Standby,
 pub use obstacle::Obstacle;
 pub use program::{Astray, Program};
 pub use quorate_settings::releases::{Behaviour, Hole, dotted};
+pub use unknown::{Owner, Seen, Unknown};
 
 /// All facts about the clients of one etcd cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Clients {
-    /// The Patronis that use the cluster.
+    /// The Patronis that use the cluster, whoever installed them. One that the inventory names stays if its host is silent.
     pub patronis: Vec<Patroni>,
-    /// Hosts whose Patroni could not be inspected, each with the reason.
-    pub uninspected: Vec<(String, String)>,
-    /// Patronis that have a key in the cluster, and were found on no host.
-    pub unlisted: Vec<Unlisted>,
-    /// Programs that run on the hosts of clients, and have no way to the cluster.
-    pub astray: Vec<Astray>,
-    /// Patronis on the inspected hosts that do not work, and have no endpoint of a member.
-    pub strays: Vec<Patroni>,
+    /// The other clients that may use it.
+    pub unknown: Vec<Unknown>,
+    /// Why the cluster could not be searched for the keys of further Patronis.
+    pub unsearched: Option<String>,
     /// The keys of each PostgreSQL cluster, by their prefix. A cluster whose keys could not be read is missing.
     pub keys: BTreeMap<String, ClusterKeys>,
     /// The API servers of Kubernetes that use the cluster, and whose hosts answer.
@@ -130,6 +128,8 @@ pub enum Api {
 pub struct Patroni {
     /// Its host in the inventory.
     pub host: String,
+    /// Who writes its files, and those of its vip-manager.
+    pub owner: Owner,
     /// The prefix of its cluster's keys, with `/` at the end.
     pub prefix: String,
     /// The prefix ends with the number of a group of Citus.

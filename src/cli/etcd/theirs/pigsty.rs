@@ -183,6 +183,13 @@ pub(super) fn adapt(project: &Project) -> Result<(), CommandError> {
     found.declare(project, Generation::of(&found.version).is_some())
 }
 
+/// Pigsty writes the files of its Prometheus itself.
+pub(super) fn refuse_monitor(project: &Project) -> Result<(), CommandError> {
+    let why =
+        "nothing was run: this is a checkout of Pigsty, whose infra.yml sets up the targets and the alerts";
+    Found::in_project(project).map_or(Ok(()), |_| Err(CommandError::start(why)))
+}
+
 /// For one of [`PROCEDURES`].
 pub(super) fn adapt_for_procedure(project: &Project, playbook: &Path) -> Result<(), CommandError> {
     let Some(found) = Found::in_project(project) else { return Ok(()) };

@@ -28,9 +28,9 @@ pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
             has_remedy: false,
         };
         let reason = Cause::Client(fault.clone());
-        (known.kind != Kind::Advice || matches!(fault, Fault::Unread(_) | Fault::Unlisted(_))).then_some(
-            Finding { kind: known.kind, reason, hosts: known.hosts, evidence: known.evidence, advice },
-        )
+        (known.kind != Kind::Advice
+            || matches!(fault, Fault::Unread(_) | Fault::Unlisted(_) | Fault::NotUnderstood { .. }))
+        .then_some(Finding { kind: known.kind, reason, hosts: known.hosts, evidence: known.evidence, advice })
     };
 
     // while etcd takes no writes, clients only show the symptoms

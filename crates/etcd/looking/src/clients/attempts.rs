@@ -56,7 +56,8 @@ pub async fn at_member(
 
     let postgres = postgres_hosts(context, session.cluster.name());
     let others = other_hosts(context, session.cluster.name());
-    let mut hosts: BTreeSet<&String> = postgres.iter().chain(&others).collect();
+    let all = super::hosts(context, session.cluster.name());
+    let mut hosts: BTreeSet<&String> = all.iter().collect();
     if let Some(names) = names {
         hosts.retain(|host| names.iter().any(|name| name.ends_with(&format!(" on {host}"))));
     }

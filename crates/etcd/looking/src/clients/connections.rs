@@ -60,6 +60,9 @@ pub(super) async fn warnings(
         Question { connections: served.iter().map(|(_, port)| *port).collect(), ..Question::default() };
     let mut hosts = BTreeSet::from_iter(super::hosts(context, cluster.name()));
     hosts.extend(cluster.spec.members.iter().map(|member| member.host.clone()));
+    hosts.extend(
+        super::group(context, "all").into_iter().filter(|it| served.iter().any(|(host, _)| host == it)),
+    );
     let listed = super::other_hosts(context, cluster.name());
     let answers = hosts.iter().map(|host| report::ask(context, host, question.clone(), TIMEOUT));
     let (mut all, mut silent) =

@@ -11,7 +11,7 @@ use crate::{EtcdCall, advice};
 use quorate_module::args::Args;
 use quorate_planner::Release;
 use quorate_planner::clients::endpoints::{self, ClientEndpoint, Stale, pair};
-use quorate_planner::clients::{Fault, WantedClients, faults, operations};
+use quorate_planner::clients::{Fault, Owner, UnitState, WantedClients, faults, operations};
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of};
@@ -54,8 +54,8 @@ async fn of_cluster(
         "app_login" => apps::login(session).await?,
         "hosts" => {
             let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
-            let running = inspected.instances.iter().filter(|(it, is_listed)| *is_listed && it.runs());
-            return Ok(dict! {"hosts" => running.map(|(it, _)| Value::from(&it.host)).collect::<Value>()});
+            let running = inspected.instances.iter().filter(|it| it.owner == Owner::Quorate && it.runs());
+            return Ok(dict! {"hosts" => running.map(|it| Value::from(&it.host)).collect::<Value>()});
         }
         "certificates" => return Ok(certificates(session, context).await),
         "watches" => return Ok(super::watches::plan(session).await),
@@ -75,9 +75,8 @@ async fn certificates(session: &mut EtcdSession<'_>, context: &EtcdContext) -> D
     let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
     let seen = session.look().await;
     let mut found = Vec::new();
-    let of_others = super::postgres_of_others(context);
     for patroni in inspected.with_keys(&session.reach, &seen).await.patronis {
-        if of_others.contains(&patroni.host) {
+        if patroni.owner == Owner::Project {
             continue;
         }
         for (path, _) in &patroni.certificates {
@@ -163,6 +162,8 @@ async fn outage(session: &mut EtcdSession<'_>, context: &EtcdContext) -> Result<
     };
     if_required(session, checked)?;
     let mut silent = postgres_hosts(context, session.cluster.name());
+    let unreachable = clients.patronis.iter().filter(|it| it.state == UnitState::Unreachable);
+    silent.extend(unreachable.filter(|it| it.owner != Owner::Quorate).map(|it| it.host.clone()));
     silent.retain(|host| {
         !clients.patronis.iter().any(|it| it.host == *host && it.runs() && clients.settings(it).is_some())
     });
@@ -182,7 +183,7 @@ async fn upgrade(session: &mut EtcdSession<'_>, context: &EtcdContext) -> Result
     let members: Vec<String> = session.cluster.spec.members.iter().map(|it| it.host.clone()).collect();
     let inspected = inspect(context, session.cluster.name(), &members, script::TIMEOUT).await;
     let seen = session.look().await;
-    let (clients, _) = inspected.with_unlisted(&session.reach, &seen).await;
+    let clients = inspected.with_keys(&session.reach, &seen).await;
     let release = session.args.text("release");
     let release =
         Release::parse(release).ok_or_else(|| refused(format!("`{release}` is no release of etcd 3")))?;

@@ -1,13 +1,13 @@
 //! The request `reboot`: checks that all clusters on some hosts survive their reboots, and returns the order.
 
 use super::plan::{list, refused};
-use super::{clusters, group, inspect, script, voter};
+use super::{all_client_hosts, clusters, group, inspect, script, voter};
 use crate::context::cluster::{Cluster, EtcdContext, flag, inventories};
 use crate::facts::{self, Patience};
 use crate::patroni::keys;
 use crate::reach::ClusterConnections;
 use crate::{advice, inventory};
-use quorate_planner::clients::{Clients, Fault, operations};
+use quorate_planner::clients::{Clients, Owner, operations};
 use quorate_planner::{Facts, Finding, Upkeep};
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
@@ -31,10 +31,8 @@ pub(super) async fn plan(
         let restarted: Vec<String> = members.iter().filter(|host| hosts.contains(host)).cloned().collect();
         check_members(context, &cluster, &facts, &restarted)?;
         Box::pin(crate::trial::check_restarts(context, &restarted)).await?;
-        let (mut clients, _) = inspect(context, cluster.name(), &members, script::TIMEOUT)
-            .await
-            .with_unlisted(&reach, &seen)
-            .await;
+        let inspected = inspect(context, cluster.name(), &members, script::TIMEOUT).await;
+        let mut clients = inspected.with_keys(&reach, &seen).await;
         if let Some(client) = voter(&reach, &seen).await {
             for (prefix, known) in &mut clients.keys {
                 *known = keys::caught_up(&client, prefix, std::time::Duration::ZERO).await.map_err(cannot)?;
@@ -68,22 +66,23 @@ pub(super) async fn plan(
     Ok(dict! {"turns" => hosts.iter().map(turn).collect::<Value>(), "report" => list(&report)})
 }
 
-/// Of the group `etcd_clients`, keeps only hosts with a member or a Patroni. Returns lines about what is left out.
+/// Of the hosts that `pgsql.yml` does not set up, keeps those with a member or a Patroni. Returns lines about the others.
 fn leave_out_other_clients(
     context: &EtcdContext,
     hosts: &mut Vec<String>,
     all: &[Clients],
 ) -> Result<Vec<String>, TaskFailure> {
-    let (clients, mut kept) =
-        (group(context, "etcd_clients"), [group(context, "etcd"), group(context, "pgsql")].concat());
+    let mut kept = group(context, "etcd");
+    kept.extend(
+        all_client_hosts(context).into_iter().filter(|it| it.owner == Owner::Quorate).map(|it| it.name),
+    );
     kept.extend(all.iter().flat_map(|it| &it.patronis).map(|it| it.host.clone()));
-    let others: Vec<String> = hosts.extract_if(.., |it| clients.contains(it) && !kept.contains(it)).collect();
+    let others: Vec<String> = hosts.extract_if(.., |it| !kept.contains(it)).collect();
     let why = format!("neither a member nor a Patroni was found on {}", others.join(", "));
     if hosts.is_empty() && !others.is_empty() {
         return Err(cannot(why));
     }
-    let unlisted =
-        all.iter().flat_map(|it| &it.unlisted).map(|it| format!("WARNING: {}", Fault::Unlisted(it.clone())));
+    let unlisted = all.iter().flat_map(|it| &it.unknown).map(|it| format!("WARNING: {}", it.fault()));
     Ok(unlisted.chain((!others.is_empty()).then(|| format!("not rebooted: {why}"))).collect())
 }
 

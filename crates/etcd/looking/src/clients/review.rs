@@ -6,11 +6,11 @@ use crate::context::cluster::{EtcdContext, value};
 use crate::patroni::keys;
 use crate::patroni::saved::Saved;
 use crate::session::EtcdSession;
-use quorate_etcd::{EtcdError, MemberCondition, Observation, Scheme, SeenMember};
+use quorate_etcd::{MemberCondition, Observation, Scheme, SeenMember};
 use quorate_planner::clients::apps::App;
 use quorate_planner::clients::connections::Socket;
 use quorate_planner::clients::endpoints::{Known, pair};
-use quorate_planner::clients::{Clients, departure};
+use quorate_planner::clients::{Clients, Owner, departure};
 use quorate_planner::{Plan, Removal, Step};
 use quorate_run::task::TaskFailure;
 
@@ -84,16 +84,14 @@ pub(super) struct Review<'a> {
     pub(super) context: EtcdContext,
     pub(super) clients: Clients,
     known: Known,
-    /// Why the keys of Patronis could not be searched.
-    error: Option<EtcdError>,
 }
 
 impl<'a> Review<'a> {
     pub(super) async fn of(session: &'a EtcdSession<'a>, seen: &Observation) -> Self {
         let context = EtcdContext::of(session.call);
         let inspected = inspect(&context, session.cluster.name(), &[], script::TIMEOUT).await;
-        let (clients, error) = inspected.with_unlisted(&session.reach, seen).await;
-        Self { session, context, clients, known: keys::known(&session.reach.spec, Some(seen)), error }
+        let clients = inspected.with_keys(&session.reach, seen).await;
+        Self { session, context, clients, known: keys::known(&session.reach.spec, Some(seen)) }
     }
 
     /// Counts a vip-manager as one that can be updated if a row of `etcd_client_more` restarts its unit.
@@ -114,8 +112,7 @@ impl<'a> Review<'a> {
             return;
         }
 
-        let of_others = super::postgres_of_others(&self.context);
-        for patroni in self.clients.patronis.iter_mut().filter(|it| of_others.contains(&it.host)) {
+        for patroni in self.clients.patronis.iter_mut().filter(|it| it.owner == Owner::Project) {
             patroni.has_list = false;
             if let Some(vip) = &mut patroni.vip {
                 vip.has_list = false;
@@ -141,13 +138,13 @@ impl<'a> Review<'a> {
                 == Some(false)
         {
             reasons.extend(
-                self.error.iter().map(|it| {
+                self.clients.unsearched.iter().map(|it| {
                     format!("cannot search for the keys of Patronis that the inventory lacks: {it}")
                 }),
             );
             return Ok(reasons.iter().map(|it| format!("WARNING: {it}")).collect());
         }
-        let has_postgres = !self.clients.patronis.is_empty() || !self.clients.unlisted.is_empty();
+        let has_postgres = !self.clients.patronis.is_empty() || self.clients.registered().next().is_some();
         let harm = if has_postgres {
             "PostgreSQL could lose etcd and become read-only"
         } else {

@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 impl Inspected {
     /// The clients that these faults are about, and those whose traces show a difference, each by a name such as `Patroni on db1`.
     pub async fn traces(&self, context: &EtcdContext, faults: &[Fault]) -> Vec<(String, ClientTrace)> {
-        let all = || self.instances.iter().map(|(it, _)| it).filter(|it| it.state != UnitState::Unreachable);
+        let all = || self.instances.iter().filter(|it| it.state != UnitState::Unreachable);
         let has_fault = |patroni: &Instance| faults.iter().any(|fault| fault.is_about(patroni));
 
         let of_host = async |patroni: &Instance| {

@@ -35,7 +35,7 @@ pub(super) async fn verify(
     let is_awaited = is_reboot && !session.call.check && !session.args.strings("hosts").is_empty();
     if is_awaited
         || !inspected.instances.is_empty()
-        || !inspected.failures.is_empty()
+        || !inspected.unknown.is_empty()
         || !inspected.api_servers.is_empty()
     {
         let clients;
@@ -49,6 +49,8 @@ pub(super) async fn verify(
             matches!(
                 it,
                 Fault::Unread(_)
+                    | Fault::Silent(_)
+                    | Fault::NotUnderstood { .. }
                     | Fault::PausedWithoutPrimary(_)
                     | Fault::LockedOut { .. }
                     | Fault::Certificate { .. }
@@ -121,8 +123,7 @@ async fn settle(
         };
         found.retain(|it| is_reboot || it.severity() == Severity::Broken);
         // an imported Patroni may be found only by its process
-        let is_missing =
-            |host: &String| is_reboot && inspected.instances.iter().all(|(it, _)| it.host != *host);
+        let is_missing = |host: &String| is_reboot && inspected.instances.iter().all(|it| it.host != *host);
         let why = "it does not run, or the host does not answer: start it";
         found.extend(
             session

@@ -9,7 +9,7 @@ use crate::patroni::keys;
 use crate::session::EtcdSession;
 use futures::future::join_all;
 use quorate_etcd::metrics;
-use quorate_planner::clients::VipManager;
+use quorate_planner::clients::{Owner, VipManager};
 use quorate_value::{Dict, Value, dict};
 
 /// Returns the units to restart. The primary's is the last one, so that two hosts never have the address.
@@ -18,10 +18,10 @@ pub(super) async fn plan(session: &mut EtcdSession<'_>) -> Dict {
     let inspected = inspect(&context, session.cluster.name(), &[], script::TIMEOUT).await;
     let known = keys::known(&session.reach.spec, None);
 
-    let may_be_lost = |(it, is_listed): &&(Instance, bool)| {
-        it.uses(&known, *is_listed) && it.vip.as_ref().is_some_and(VipManager::may_lose_watch)
+    let may_be_lost = |it: &&Instance| {
+        it.uses(&known, it.owner == Owner::Quorate) && it.vip.as_ref().is_some_and(VipManager::may_lose_watch)
     };
-    let mut due: Vec<&Instance> = inspected.instances.iter().filter(may_be_lost).map(|(it, _)| it).collect();
+    let mut due: Vec<&Instance> = inspected.instances.iter().filter(may_be_lost).collect();
 
     // An interrupted run may have restarted a member.
     if !due.is_empty() && !session.reach.spec.members.iter().any(|member| stopped.contains(&member.host)) {

@@ -23,7 +23,7 @@ use quorate_pki::times;
 use quorate_planner::clients::credentials::Credentials;
 use quorate_planner::clients::endpoints::{self, Known, pair};
 use quorate_planner::clients::{
-    Api, Obstacle, Patroni, UnitState, VipManager, configuration, operations, release,
+    Api, Obstacle, Patroni, Seen, UnitState, VipManager, configuration, operations, release,
 };
 use quorate_protocol::hex;
 use quorate_run::task::TaskFailure;
@@ -159,24 +159,73 @@ pub fn prefix(namespace: &str, scope: &str) -> String {
     parts.fold("/".to_owned(), |path, part| path + part + "/")
 }
 
+/// The Patronis and vip-managers of a host.
+#[derive(Default)]
+pub struct Survey {
+    pub instances: Vec<Instance>,
+    /// What was seen of the programs that are no instance, and may use etcd.
+    pub unknown: Vec<Seen>,
+}
+
+impl Survey {
+    /// Asks a host.
+    pub async fn of(context: &EtcdContext, host: &str) -> Result<Self, ScriptError> {
+        let question = Question { postgres: true, ..Question::default() };
+        match report::ask(context, host, question, script::TIMEOUT).await {
+            Ok(report) => {
+                let mut survey = Self::of_report(host, &report.postgres.unwrap_or_default())?;
+                for instance in &mut survey.instances {
+                    if !instance.managed || instance.vip.as_ref().is_some_and(|vip| !vip.managed) {
+                        instance.look_up(context).await?;
+                    }
+                }
+                Ok(survey)
+            }
+            Err(why @ (NoReport::Failed(_) | NoReport::Slow(_))) => Err(ScriptError::Failed(why.to_string())),
+            Err(_) => Ok(Self::of_silent(context, host)),
+        }
+    }
+
+    /// What is known of a host that does not answer.
+    pub fn of_silent(context: &EtcdContext, host: &str) -> Self {
+        match Instance::of_inventory(context, host) {
+            Some(instance) => Self { instances: vec![instance], unknown: Vec::new() },
+            None => Self { instances: Vec::new(), unknown: vec![Seen::Nothing] },
+        }
+    }
+
+    pub(super) fn of_report(host: &str, report: &PostgresClients) -> Result<Self, ScriptError> {
+        let mut survey = Self::default();
+        for found in &report.patronis {
+            let texts: Vec<&str> = found.texts.iter().map(|text| &**text).collect();
+            // the parser's message could have a password
+            let config = Sources::parse(&texts, (*found.environment).to_owned())
+                .ok_or_else(|| ScriptError::Failed(format!("{} is not valid YAML", found.config)))?;
+            let instance = Instance::of(host, &report.hostname, found, &config);
+
+            let runs = found.service.as_ref().is_none_or(|service| service.pid.is_some());
+            if instance.is_none() && runs && (config.section().is_some() || !config.has_other_store()) {
+                let section = config.section().map(|(_, name)| name);
+                let lacks = if section.is_some() { "scope" } else { "store that Quorate knows" };
+                survey.unknown.push(Seen::Settings {
+                    program: "Patroni",
+                    why: format!("it runs, but its settings name no {lacks}"),
+                    endpoints: section.map(|name| config.endpoints(name)).unwrap_or_default(),
+                });
+            }
+            survey.instances.extend(instance);
+        }
+        for found in &report.vip_managers {
+            survey.unknown.extend(super::vip::attach(&mut survey.instances, found, report));
+        }
+        Ok(survey)
+    }
+}
+
 impl Instance {
     /// The Patronis of a host that use etcd.
     pub async fn inspect(context: &EtcdContext, host: &str) -> Result<Vec<Self>, ScriptError> {
-        match report::ask(context, host, Question { postgres: true, ..Question::default() }, script::TIMEOUT)
-            .await
-        {
-            Ok(report) => {
-                let mut all = Self::all(host, &report.postgres.unwrap_or_default())?;
-                for instance in
-                    all.iter_mut().filter(|it| !it.managed || it.vip.as_ref().is_some_and(|vip| !vip.managed))
-                {
-                    instance.look_up(context).await?;
-                }
-                Ok(all)
-            }
-            Err(why @ (NoReport::Failed(_) | NoReport::Slow(_))) => Err(ScriptError::Failed(why.to_string())),
-            Err(_) => Ok(Self::of_inventory(context, host).into_iter().collect()),
-        }
+        Ok(Survey::of(context, host).await?.instances)
     }
 
     /// The same as its unit would start it; `None` if it would not use etcd then.
@@ -256,18 +305,7 @@ impl Instance {
 
     /// The Patronis in the report of a host that use etcd, each with its vip-manager.
     pub fn all(host: &str, report: &PostgresClients) -> Result<Vec<Self>, ScriptError> {
-        let mut all = Vec::new();
-        for found in &report.patronis {
-            let texts: Vec<&str> = found.texts.iter().map(|text| &**text).collect();
-            // the parser's message could have a password
-            let config = Sources::parse(&texts, (*found.environment).to_owned())
-                .ok_or_else(|| ScriptError::Failed(format!("{} is not valid YAML", found.config)))?;
-            all.extend(Self::of(host, &report.hostname, found, &config));
-        }
-        for found in &report.vip_managers {
-            super::vip::attach(&mut all, found, report);
-        }
-        Ok(all)
+        Ok(Survey::of_report(host, report)?.instances)
     }
 
     fn of(host: &str, hostname: &str, found: &reported::Patroni, config: &Sources) -> Option<Self> {

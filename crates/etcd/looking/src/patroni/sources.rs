@@ -7,6 +7,7 @@ use zeroize::Zeroizing;
 
 /// The settings that name members. The first one that is present counts.
 const MEMBERS: [&str; 5] = ["proxy", "url", "srv", "hosts", "host"];
+const OTHER_STORES: [&str; 5] = ["consul", "exhibitor", "kubernetes", "raft", "zookeeper"];
 
 #[derive(Default)]
 pub(super) struct Sources {
@@ -49,10 +50,18 @@ impl Sources {
         })
     }
 
-    /// The API of etcd, and the name of its section.
+    /// The API of etcd, and the name of its section. Of several sections, Patroni takes the first by the alphabet.
     pub(crate) fn section(&self) -> Option<(Api, &'static str)> {
         let is_used = |(_, name): &(Api, &str)| self.in_files(name).is_some() || self.members(name).is_some();
-        [(Api::V3, "etcd3"), (Api::V2, "etcd")].into_iter().find(is_used)
+        [(Api::V2, "etcd"), (Api::V3, "etcd3")].into_iter().find(is_used)
+    }
+
+    /// Whether it names a store that is not etcd.
+    pub(super) fn has_other_store(&self) -> bool {
+        OTHER_STORES.iter().any(|name| {
+            let start = format!("PATRONI_{}_", name.to_uppercase());
+            self.in_files(name).is_some() || self.environment.split('\0').any(|it| it.starts_with(&start))
+        })
     }
 
     /// The path of the setting that names the members, and its value.
@@ -95,6 +104,7 @@ impl Sources {
     /// Whether `etcd3.hosts` in a file would decide about the members.
     pub(crate) fn obeys_list(&self) -> bool {
         self.members("etcd3")
+            .filter(|_| self.section().is_some_and(|(api, _)| api == Api::V3))
             .is_some_and(|(path, _)| path.starts_with("etcd3.host") && self.variable(&path).is_none())
     }
 }
@@ -124,6 +134,7 @@ mod tests {
             ("etcd3: {host: a, port: 1}|etcd3: {host: b}", "", "b:1", true),
             ("etcd3: {hosts: a, url: 'https://b:1/'}", "", "b:1", false),
             ("etcd3: {hosts: a}", "PATRONI_NAME=x\0PATRONI_ETCD3_HOSTS='b:1', 'c:1'\0", "b:1 c:1", false),
+            ("etcd3: {hosts: a}\netcd: {hosts: b}", "", "b:2379", false),
             ("scope: x", "PATRONI_ETCD_HOSTS=[b:1,c:1]", "b:1 c:1", false),
             ("", "PATRONI_CONFIGURATION=etcd3:\n  proxy: http://p:1", "p:1", false),
         ] {

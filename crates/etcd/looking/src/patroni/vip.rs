@@ -2,11 +2,16 @@
 
 use super::host::{Instance, pairs, prefix, unit_state};
 use quorate_host::clients::{self as reported, PostgresClients, Secret};
+use quorate_host::excerpt::printable;
 use quorate_planner::clients::credentials::Credentials;
 use quorate_planner::clients::endpoints::split_login;
-use quorate_planner::clients::{Api, VipManager, configuration, release};
+use quorate_planner::clients::{Api, Seen, VipManager, configuration, release};
 use quorate_value::{FileId, Value, str_of};
 use zeroize::Zeroizing;
+
+/// The values of `dcs-type` for etcd, and those for other sources of the leader.
+const ETCD_TYPES: [&str; 2] = ["etcd", "etcd3"];
+const OTHER_TYPES: [&str; 2] = ["consul", "patroni"];
 
 struct Settings {
     /// One in each line.
@@ -59,12 +64,33 @@ pub fn with_urls(text: &str, urls: &[String]) -> Option<String> {
 }
 
 /// Gives a vip-manager to the Patroni whose leader key it watches. One that asks the REST API belongs to the first.
-pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &PostgresClients) {
+///
+/// Returns what was seen of one that may use etcd, and has settings that are not understood or fit no Patroni.
+pub(super) fn attach(
+    all: &mut [Instance],
+    found: &reported::VipManager,
+    host: &PostgresClients,
+) -> Option<Seen> {
     let (text, service, managed) = (Zeroizing::new((*found.text).to_owned()), &found.service, found.is_ours);
-    let (process, file) = (service.pid, parse(&text).unwrap_or_default());
+    let (process, file) = (service.pid, parse(&text));
+    let is_unread = file.as_ref().is_none_or(|file| !file.is_null() && file.as_dict().is_none());
+    let file = file.unwrap_or_default();
     let settings = Settings { words: found.words.clone(), environment: found.environment.clone(), file };
     let key = settings.text(&["trigger-key", "key"]).unwrap_or_default();
-    let uses_etcd = settings.text(&["dcs-type", "type"]).is_none_or(|it| it == "etcd");
+    let store = settings.text(&["dcs-type", "type"]).unwrap_or_else(|| "etcd".into());
+    let uses_etcd = !OTHER_TYPES.contains(&store.as_str());
+    let urls =
+        settings.text(&["dcs-endpoints", "endpoint", "endpoints"]).unwrap_or_else(|| "127.0.0.1".into());
+    let endpoints = if uses_etcd { pairs(&urls.replace(' ', ",")) } else { Vec::new() };
+    let unknown = |why: String| Seen::Settings { program: "vip-manager", why, endpoints: endpoints.clone() };
+    let doubt = if is_unread {
+        Some(format!("{} is no mapping in YAML", printable(&found.config)))
+    } else {
+        let is_known = !uses_etcd || ETCD_TYPES.contains(&store.as_str());
+        (!is_known).then(|| format!("Quorate does not know its dcs-type `{}`", printable(&store)))
+    };
+    let doubt = doubt.filter(|_| uses_etcd).map(unknown);
+
     let is_watched = |it: &&mut Instance| {
         // a package may have enabled its unit with a sample
         let is_meant = managed
@@ -85,9 +111,11 @@ pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &
         let may_watch = !service.knows_config && awaited == it.name;
         is_watched(it) || is_only_one && (!uses_etcd || key.contains(it.scope()) || may_watch)
     };
-    let Some(instance) = all.iter_mut().find(is_its_own).filter(|it| it.vip.is_none()) else { return };
-    let urls =
-        settings.text(&["dcs-endpoints", "endpoint", "endpoints"]).unwrap_or_else(|| "127.0.0.1".into());
+    let Some(instance) = all.iter_mut().find(is_its_own).filter(|it| it.vip.is_none()) else {
+        let why =
+            format!("it watches `{}`, and is not the one vip-manager of a Patroni there", printable(&key));
+        return doubt.or_else(|| Some(unknown(why))).filter(|_| uses_etcd && process.is_some());
+    };
     let password = settings.text(&["etcd-password", "etcd_password"]).map(Zeroizing::new);
     let release = release(&found.release);
     let request = reported::ClientRequest {
@@ -119,9 +147,10 @@ pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &
         managed,
         uses_v2: !managed && matches!(release[..], [0 | 1, _, ..]) && process.is_some(),
         release,
-        endpoints: if uses_etcd { pairs(&urls.replace(' ', ",")) } else { Vec::new() },
+        endpoints,
         has_tls: urls.contains("https://"),
         has_list: instance.api == Api::V3
+            && doubt.is_none()
             && settings.given("dcs-endpoints").is_none()
             && with_urls(&text, &[]).is_some(),
         knows_config: service.knows_config || process.is_none(),
@@ -138,14 +167,20 @@ pub(crate) fn attach(all: &mut [Instance], found: &reported::VipManager, host: &
     });
     (instance.vip_text, instance.vip_started) = (text, service.started.filter(|_| process.is_some()));
     instance.is_vip_edited = service.is_edited;
+    doubt
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::host::Survey;
     use super::*;
 
     /// The vip-managers of the Patronis of the clusters `a` and `b`.
-    fn found(process: u32, [words, environment, file]: [&str; 3]) -> Vec<Option<VipManager>> {
+    fn found(process: u32, settings: [&str; 3]) -> Vec<Option<VipManager>> {
+        survey(process, settings).instances.into_iter().map(|it| it.facts.vip).collect()
+    }
+
+    fn survey(process: u32, [words, environment, file]: [&str; 3]) -> Survey {
         let patroni = |more| reported::Patroni {
             texts: vec![format!("etcd3: {{host: a}}\nname: n\n{more}").into()],
             ..Default::default()
@@ -163,8 +198,23 @@ mod tests {
             }],
             ..Default::default()
         };
-        let all = Instance::all("h", &report).unwrap();
-        all.into_iter().map(|it| it.facts.vip).collect()
+        Survey::of_report("h", &report).unwrap()
+    }
+
+    #[test]
+    fn settings_that_are_not_understood_make_it_unknown() {
+        for (file, why) in [
+            ("dcs-type: etcd3", ""),
+            ("dcs-type: consul\ntrigger-key: /other/leader", ""),
+            ("dcs-type: etcd4", "does not know its dcs-type `etcd4`"),
+            ("ip = \"10.0.0.2\"", "is no mapping in YAML"),
+            ("trigger-key: /other/leader", "it watches `/other/leader`"),
+        ] {
+            match &survey(9, ["", "", file]).unknown[..] {
+                [] => assert_eq!(why, "", "{file}"),
+                all => assert!(!why.is_empty() && format!("{all:?}").contains(why), "{file}: {all:?}"),
+            }
+        }
     }
 
     #[test]
@@ -186,6 +236,8 @@ mod tests {
             ("", "VIP_DCS_ENDPOINTS=http://c:1", "c:1", false),
             ("--dcs-endpoints\nhttp://d:1,http://e:1", "VIP_DCS_ENDPOINTS=http://c:1", "d:1 e:1", false),
             ("--dcs-type=patroni", "", "", true),
+            ("--dcs-type=etcd3", "", "a:1 b:1", true),
+            ("--dcs-type=etcd4", "", "a:1 b:1", false),
         ] {
             let vip = found(9, [words, environment, "dcs-endpoints:\n- http://a:1\n- http://b:1"])
                 .remove(0)

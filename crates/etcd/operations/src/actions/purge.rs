@@ -11,6 +11,7 @@ use quorate_looking::context::cluster::{EtcdContext, flag, text, value};
 use quorate_looking::patroni::keys;
 use quorate_looking::session::EtcdSession;
 use quorate_looking::{clients, lock};
+use quorate_planner::clients::Owner;
 use quorate_report::Event;
 use quorate_run::task::TaskFailure;
 
@@ -81,8 +82,10 @@ async fn count_keys(client: &MemberClient) -> Option<i64> {
 /// The clients that the inventory has, and the Patronis that have a key in the cluster.
 async fn known_clients(session: &EtcdSession<'_>, client: Option<&MemberClient>) -> String {
     let (context, name) = (EtcdContext::of(session.call), session.cluster.name());
-    let mut patronis = clients::postgres_hosts(&context, name);
-    let mut others = clients::hosts(&context, name);
+    let (others, patronis): (Vec<_>, Vec<_>) =
+        clients::client_hosts(&context, name).into_iter().partition(|host| host.owner == Owner::Imported);
+    let [mut others, mut patronis] =
+        [others, patronis].map(|hosts| hosts.into_iter().map(|host| host.name).collect::<Vec<_>>());
     others.retain(|host| !patronis.contains(host));
 
     if let Some(client) = client {

@@ -25,8 +25,16 @@ fn end(line: &str) -> &str {
     &line[line.trim_end_matches(['\r', '\n']).len()..]
 }
 
-/// The configuration with the section `etcd` renamed to `etcd3`.
+/// The configuration with the section `etcd` renamed to `etcd3`. A section `etcd3`, which Patroni has ignored beside
+/// the other, becomes a comment.
 pub fn with_etcd3(text: &str) -> Option<String> {
+    let mut is_ignored = false;
+    let commented = text.split_inclusive('\n').map(|line| {
+        is_ignored = line.starts_with("etcd3:") || is_ignored && (is_blank(line) || indent(line) > 0);
+        if is_ignored && !is_blank(line) { format!("# {line}") } else { line.to_owned() }
+    });
+    let text = &commented.collect::<String>();
+
     let (mut lines, at) = section(text, "etcd:")?;
     let renamed =
         format!("{}  {MARK}{}", lines[at].trim_end().replacen("etcd:", "etcd3:", 1), end(lines[at]));
@@ -75,6 +83,12 @@ fn replace<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ignored_section_etcd3_gives_way() {
+        let moved = with_etcd3("etcd3:\n  host: a\n\netcd:\n  host: b\n").unwrap();
+        assert_eq!(moved, format!("# etcd3:\n#   host: a\n\netcd3:  {MARK}\n  host: b\n"));
+    }
 
     #[test]
     fn only_the_section_is_renamed() {

@@ -62,7 +62,7 @@ pub fn cut_off_by_ca(clients: &Clients, apps: &[App], has_stages: bool) -> Vec<S
         clients.found().filter(move |it| it.is_patroni == is_patroni).map(|it| it.patroni.host.as_str())
     };
     let kinds: [(&str, Vec<&str>); 3] = [
-        ("Patroni on", hosts(true).chain(clients.unlisted.iter().map(|it| it.address.as_str())).collect()),
+        ("Patroni on", hosts(true).chain(clients.registered().map(|it| it.host.as_str())).collect()),
         ("vip-manager on", hosts(false).collect()),
         ("The application", apps.iter().map(|app| app.name.as_str()).collect()),
     ];

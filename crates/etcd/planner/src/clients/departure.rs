@@ -5,7 +5,7 @@
 use std::slice::from_ref;
 
 use super::endpoints::{Known, is_loopback};
-use super::{Clients, Program, operations};
+use super::{Clients, Program, Seen, Unknown, operations};
 
 /// The list for a program that has to use these members; `None` if it keeps its own. Endpoints that stay keep their
 /// spelling.
@@ -45,7 +45,12 @@ pub fn cut_off(clients: &Clients, known: &Known, staying: &[String]) -> Vec<Stri
                 .map(|refusal| refusal.to_string()),
         }
     };
-    clients.found().filter_map(why).chain(unlisted(clients)).collect()
+    let stays = |it: &&Unknown| matches!(&it.seen, Seen::Settings { endpoints, .. } if endpoints.iter().any(|it| staying.contains(it)));
+    clients
+        .found()
+        .filter_map(why)
+        .chain(clients.unknown.iter().filter(|it| !stays(it)).filter_map(beyond_reach))
+        .collect()
 }
 
 /// The same if the members get these endpoints instead of their present ones.
@@ -62,14 +67,22 @@ pub fn cut_off_by_move(clients: &Clients, known: &Known, new: &[String], has_tls
     clients.found().filter(|it| !follows(it)).map(why).chain(unlisted(clients)).collect()
 }
 
+/// A sentence for each client that may depend on the cluster, and that no operation can update.
 pub(super) fn unlisted(clients: &Clients) -> impl Iterator<Item = String> {
-    clients.unlisted.iter().map(|it| {
-        format!(
-            "Patroni at {} ({}) cannot be updated: its host has to be in the group etcd_clients and to answer, and a \
+    clients.unknown.iter().filter_map(beyond_reach)
+}
+
+fn beyond_reach(client: &Unknown) -> Option<String> {
+    match &client.seen {
+        Seen::Key(key) => Some(format!(
+            "Patroni at {} ({key}) cannot be updated: its host has to be in the group etcd_clients and to answer, and a \
              systemd unit has to run it",
-            it.address, it.key
-        )
-    })
+            client.host
+        )),
+        Seen::Failure(_) | Seen::Settings { .. } => Some(client.fault().to_string()),
+        // These do not use the cluster now. A lost host must not prevent its own replacement.
+        Seen::Nothing | Seen::Astray(_) | Seen::Stuck(_) => None,
+    }
 }
 
 #[cfg(test)]
@@ -121,8 +134,23 @@ mod tests {
         assert!(why(only(Patroni { has_list: false, ..patroni("store:1") })).contains("knows only store:1"));
         assert!(why(only(Patroni { keeps_postgres: false, ..patroni("a:1") })).contains("KillMode"));
         assert!(why(only(patroni("proxy:1"))).contains("no member's (proxy:1)"));
-        let unlisted = vec![Unlisted { key: "/k".into(), address: "x".into() }];
-        assert!(why(Clients { unlisted, ..clients() }).starts_with("Patroni at x (/k) cannot be updated"));
+        let unknown = vec![Unlisted { key: "/k".into(), address: "x".into() }.into()];
+        assert!(why(Clients { unknown, ..clients() }).starts_with("Patroni at x (/k) cannot be updated"));
+    }
+
+    #[test]
+    fn client_that_is_not_understood_is_cut_off_unless_it_names_a_member_that_stays() {
+        for (endpoints, is_cut_off) in [("", true), ("a:1", true), ("a:1 b:1", false)] {
+            let seen =
+                Seen::Settings { program: "vip-manager", why: "odd".into(), endpoints: names(endpoints) };
+            let unknown = vec![Unknown { host: "x".into(), owner: super::super::Owner::Imported, seen }];
+            let reasons = cut_off(&Clients { unknown, ..clients() }, &known(), &names("b:1"));
+            assert_eq!(
+                reasons.concat().starts_with("vip-manager on x was not checked"),
+                is_cut_off,
+                "{endpoints}"
+            );
+        }
     }
 
     #[test]

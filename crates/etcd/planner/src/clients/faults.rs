@@ -10,7 +10,7 @@ use super::auth::Gateway;
 use super::kubernetes::{ApiServer, Expiry};
 use super::secrets::KeyCopy;
 use super::{
-    Api, Astray, Behaviour, Clients, ClusterKeys, Obstacle, Patroni, PauseOwner, Standby, UnitState,
+    Api, Astray, Behaviour, Clients, ClusterKeys, Obstacle, Patroni, PauseOwner, Standby, UnitState, Unknown,
     VipManager, WantedClients, dotted,
 };
 
@@ -90,6 +90,13 @@ pub enum Fault {
     HoldsCommits(String),
     #[error("cannot inspect Patroni on {host}: {why}")]
     Uninspected { host: String, why: String },
+    #[error(
+        "the clients on {0} are in an unknown state, since that host does not answer: start it, or delete it from the \
+         inventory if it is lost"
+    )]
+    Silent(String),
+    #[error("{program} on {host} was not checked, and no operation can update it: {why}")]
+    NotUnderstood { program: String, host: String, why: String },
     #[error("Patroni on {host} does not work: {why}")]
     LostEtcd { host: String, why: String },
     #[error("{} on {host} cannot use etcd: {obstacle}", named(.release))]
@@ -245,6 +252,7 @@ impl Fault {
             | Self::Stale(_)
             | Self::Postgres { .. }
             | Self::Unseen { .. }
+            | Self::Silent(_)
             | Self::Idle(_)
             | Self::Stray { .. }
             | Self::TimerStopped(_)
@@ -254,6 +262,7 @@ impl Fault {
             | Self::Schedule { .. }
             | Self::Unread(_)
             | Self::Astray(_)
+            | Self::NotUnderstood { .. }
             | Self::Unlisted(_) => Severity::Omitted,
             Self::Paused(_)
             | Self::OldApi(_)
@@ -345,14 +354,7 @@ impl Fault {
 
 /// Returns the faults, the worst first.
 pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
-    let uninspected = clients.uninspected.iter().cloned();
-    let mut faults: Vec<Fault> = uninspected.map(|(host, why)| Fault::Uninspected { host, why }).collect();
-    faults.extend(clients.astray.iter().cloned().map(Fault::Astray));
-    let stray = |patroni: &Patroni| Fault::Stray {
-        host: patroni.host.clone(),
-        endpoints: patroni.endpoints.join(", "),
-    };
-    faults.extend(clients.strays.iter().map(stray));
+    let mut faults: Vec<Fault> = clients.unknown.iter().map(Unknown::fault).collect();
     for patronis in clients.clusters() {
         faults.extend(super::rivals::faults(clients, &patronis));
         faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
@@ -374,7 +376,6 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
             }));
         }
     }
-    faults.extend(clients.unlisted.iter().cloned().map(Fault::Unlisted));
     faults.extend(clients.api_servers.iter().filter_map(ApiServer::fault));
     faults.extend(of_auth(clients, wanted));
     let users = clients.auth.as_ref().filter(|auth| auth.enabled).and_then(|auth| auth.users.as_ref());
@@ -537,7 +538,13 @@ fn not_set_up(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
     let (mut patroni, mut vip) = (Vec::new(), Vec::new());
     for (host, has_vip) in &wanted.postgres {
         match clients.patronis.iter().find(|it| it.host == *host) {
-            None if clients.uninspected.iter().all(|it| it.0 != *host) => patroni.push(host.clone()),
+            None if clients
+                .unknown
+                .iter()
+                .all(|it| it.host != *host || it.owner == super::Owner::Unlisted) =>
+            {
+                patroni.push(host.clone());
+            }
             Some(it) if *has_vip && it.managed && it.vip.is_none() => vip.push(host.clone()),
             _ => {}
         }
@@ -562,7 +569,7 @@ fn of_timer(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
 mod tests {
     use super::super::fixture::{clients, keys, with_auth};
     use super::super::kubernetes::ApiState;
-    use super::super::{Settings, Timer};
+    use super::super::{Owner, Seen, Settings, Timer};
     use super::*;
 
     /// The worst fault after a change: its severity, the start of its message, and the end of its command.
@@ -572,6 +579,9 @@ mod tests {
         type Change = fn(&mut Clients, &mut WantedClients);
         fn pause(clients: &mut Clients, owner: PauseOwner) {
             keys(clients).settings = Some(Settings { pause: Some(owner), ..Settings::default() });
+        }
+        fn unknown(clients: &mut Clients, seen: Seen) {
+            clients.unknown.push(Unknown { host: "x".into(), owner: Owner::Imported, seen });
         }
         fn waits(clients: &mut Clients) {
             clients.keys.clear();
@@ -612,7 +622,8 @@ mod tests {
             (|c, w| { w.schedule = Some(String::new()); c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: false }); }, Omitted, "etcd_backup_schedule is ``", "backup --every 'never' -i x"),
             (|c, _| { pause(c, PauseOwner::Operator); keys(c).leader = None; c.patronis[0].vip = None; }, Attention, "PostgreSQL cluster db has no primary, and gets none", ""),
             (|c, _| c.patronis[1].certificates = vec![("/a".into(), 30), ("/b".into(), 9)], Attention, "the certificate /b, with which a client on r connects to etcd, expires in 9", "renew -i x"),
-            (|c, _| c.unlisted.push(super::super::Unlisted { key: "/k".into(), address: "x".into() }), Omitted, "Patroni at x (/k) was not checked", ""),
+            (|c, _| unknown(c, Seen::Key("/k".into())), Omitted, "Patroni at x (/k) was not checked", ""),
+            (|c, _| unknown(c, Seen::Nothing), Attention, "the clients on x are in an unknown state", ""),
             (|c, _| c.keys.clear(), Omitted, "PostgreSQL cluster db was not checked", ""),
             (|c, _| pause(c, PauseOwner::Operator), Advice, "PostgreSQL cluster db is paused", ""),
             (|c, _| { c.keys.clear(); c.patronis[0].api = Api::V2; c.patronis[1].api = Api::V2; }, Advice, "Patroni of PostgreSQL cluster db uses etcd's v2", "pgsql-etcd3.yml -i x"),

@@ -7,7 +7,7 @@ use quorate_value::quote::shell;
 use crate::Release;
 
 use super::{
-    Api, Behaviour, Clients, ClusterKeys, Fault, Patroni, PauseOwner, Settings, Severity, UnitState,
+    Api, Behaviour, Clients, ClusterKeys, Fault, Patroni, PauseOwner, Seen, Settings, Severity, UnitState,
     WantedClients,
 };
 
@@ -163,7 +163,14 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
     let may_harm = needs_login || release.has(Behaviour::NO_V2_API);
     let warning = |fault: &Fault| match fault {
         Fault::OldPatroni(_) | Fault::LockedOut { .. } => Some(fault.to_string()),
-        Fault::Unreachable(_) | Fault::Uninspected { .. } if may_harm => Some(fault.to_string()),
+        Fault::Unreachable(_)
+        | Fault::Silent(_)
+        | Fault::Uninspected { .. }
+        | Fault::NotUnderstood { .. }
+            if may_harm =>
+        {
+            Some(fault.to_string())
+        }
         Fault::Unlisted(_) if needs_login => Some(format!(
             "{fault}. With etcd {release}, it may not start again unless its release is {}, or a later one",
             Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
@@ -192,6 +199,11 @@ pub fn unready(clients: &Clients) -> Vec<Fault> {
 pub fn check_reboot(clients: &Clients, hosts: &[String], allow_outage: bool) -> Result<(), Refusal> {
     if let Some(fault) = unready(clients).first() {
         return Err(Refusal::Fault(fault.clone()));
+    }
+    if let Some(silent) =
+        clients.unknown.iter().find(|it| it.seen == Seen::Nothing && hosts.contains(&it.host))
+    {
+        return Err(Refusal::Unreachable(silent.host.clone()));
     }
     for patroni in clients.patronis.iter().filter(|it| hosts.contains(&it.host)) {
         if patroni.state == UnitState::Unreachable {

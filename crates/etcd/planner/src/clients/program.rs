@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::credentials::Credentials;
 use super::endpoints::{Known, spellings};
-use super::{Api, Clients, ClusterKeys, Patroni, UnitState};
+use super::{Api, Clients, ClusterKeys, Owner, Patroni, Seen, UnitState, Unknown};
 
 /// A Patroni or its vip-manager. The fields mean what those of [`Patroni`] do.
 #[derive(Debug, Clone, Copy)]
@@ -126,18 +126,29 @@ impl Clients {
         self.programs().filter(|it| !it.managed)
     }
 
-    /// Adds a Patroni that uses the cluster.
-    pub fn add(&mut self, patroni: &Patroni, known: &Known) {
-        self.astray.extend(patroni.astray_vip_manager(known));
-        self.patronis.push(patroni.clone());
-    }
+    /// Adds a Patroni that was found on a host, unless it belongs to another etcd cluster. The keys are read already.
+    pub fn add(&mut self, patroni: &Patroni, known: &Known, uses_cluster: bool) {
+        let keys = self.keys.get(&patroni.prefix);
+        let unknown = |seen| Unknown { host: patroni.host.clone(), owner: patroni.owner, seen };
+        if uses_cluster || keys.is_some_and(|keys| patroni.has_key_in(keys)) {
+            self.unknown.extend(patroni.astray_vip_manager(known).map(Seen::Astray).map(unknown));
+            self.patronis.push(patroni.clone());
+            return;
+        }
 
-    /// Adds a Patroni on a host of the cluster's clients that has neither a key nor the endpoint of a member.
-    pub fn add_without_key(&mut self, patroni: &Patroni) {
-        let Some(keys) = self.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3) else { return };
-        if patroni.runs() {
-            self.astray.push(patroni.program().astray(patroni.is_missing_in(keys)));
-        } else if keys.settings.is_some() && patroni.starts_at_boot {
+        // Another project's Patroni may use any etcd: only the keys of its PostgreSQL cluster show that it uses this one.
+        let is_here = keys.is_some_and(|keys| keys.settings.is_some());
+        let is_expected = match patroni.owner {
+            Owner::Quorate | Owner::Imported => true,
+            Owner::Project => is_here || keys.is_none() && patroni.state == UnitState::Unreachable,
+            Owner::Unlisted => false,
+        };
+        if !is_expected || patroni.api == Api::V2 {
+            self.unknown.extend(patroni.is_stuck().then(|| unknown(Seen::Stuck(patroni.endpoints.clone()))));
+        } else if patroni.runs() {
+            let astray = keys.map(|keys| patroni.program().astray(patroni.is_missing_in(keys)));
+            self.unknown.extend(astray.map(Seen::Astray).map(unknown));
+        } else if patroni.state == UnitState::Unreachable || is_here && patroni.starts_at_boot {
             self.patronis.push(patroni.clone());
         }
     }
@@ -155,18 +166,22 @@ mod tests {
 
     #[test]
     fn patroni_without_a_key_is_broken_if_its_cluster_is_here() {
-        for (state, is_here, severity) in [
-            (UnitState::Running, true, Some(Severity::Broken)),
-            (UnitState::Running, false, Some(Severity::Omitted)),
-            (UnitState::Stopped, true, Some(Severity::Broken)),
-            (UnitState::Stopped, false, None),
+        for (owner, state, is_here, severity) in [
+            (Owner::Imported, UnitState::Running, true, Some(Severity::Broken)),
+            (Owner::Imported, UnitState::Running, false, Some(Severity::Omitted)),
+            (Owner::Imported, UnitState::Stopped, true, Some(Severity::Broken)),
+            (Owner::Imported, UnitState::Stopped, false, None),
+            (Owner::Project, UnitState::Unreachable, true, Some(Severity::Broken)),
+            (Owner::Project, UnitState::Running, true, Some(Severity::Broken)),
+            (Owner::Project, UnitState::Running, false, None),
+            (Owner::Unlisted, UnitState::Running, true, None),
         ] {
             let mut clients = clients();
-            let replica = Patroni { state, ..clients.patronis.remove(1) };
+            let replica = Patroni { owner, state, ..clients.patronis.remove(1) };
             keys(&mut clients).members.remove("r");
             keys(&mut clients).settings.take_if(|_| !is_here);
-            clients.add_without_key(&replica);
-            assert_eq!(worst(&clients), severity, "{state:?} {is_here}");
+            clients.add(&replica, &known(), false);
+            assert_eq!(worst(&clients), severity, "{owner:?} {state:?} {is_here}");
         }
     }
 
@@ -179,7 +194,7 @@ mod tests {
             let mut replica = Patroni { connections: names("a:1"), ..clients.patronis.remove(1) };
             let vip = replica.vip.as_mut().unwrap();
             (vip.endpoints, vip.is_connected) = (names(endpoint), is_connected);
-            clients.add(&replica, &known());
+            clients.add(&replica, &known(), true);
             assert_eq!(worst(&clients).is_none(), works, "{endpoint} {is_connected}");
         }
     }
