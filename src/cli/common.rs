@@ -26,6 +26,7 @@ use quorate_vars::{OwnPlugins, SharedVars};
 use resolved::{Caller, Resolved};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use tokio::signal::unix::SignalKind;
 
 /// Flags about hosts, variables and connections.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -490,21 +491,55 @@ fn persist_seconds(args: &str) -> u64 {
     }
 }
 
-/// Handles Ctrl-C: the first one lets the running tasks finish, the second one stops the program at once. Under
-/// Ansible's names, the first one stops it at once.
+/// A closed terminal and `timeout` send their signal twice within this time.
+const ECHO: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// Waits for a signal that ends a run. One that was ignored when the program started, as under `nohup`, stays so.
+fn ending_signal(kind: SignalKind) -> impl AsyncFnMut() {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let is_ignored = mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1);
+    let mut stream = if is_ignored { None } else { tokio::signal::unix::signal(kind).ok() };
+    async move || match &mut stream {
+        Some(stream) => drop(stream.recv().await),
+        None => std::future::pending().await,
+    }
+}
+
+/// Handles Ctrl-C, SIGTERM and SIGHUP: the first one lets the running tasks finish, the second one stops the program at
+/// once. Under Ansible's names, the first one stops it at once.
 pub fn watch_interrupts(run: &Arc<Run>) {
     let run = run.clone();
     // a separate thread, because templates may keep all threads of the runtime busy
     let watch = move || {
         let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return };
         runtime.block_on(async {
+            let Ok(mut interrupt) = tokio::signal::unix::signal(SignalKind::interrupt()) else { return };
+            let (mut terminate, mut hangup) =
+                (ending_signal(SignalKind::terminate()), ending_signal(SignalKind::hangup()));
+            let mut first = None;
             loop {
-                if tokio::signal::ctrl_c().await.is_err() {
-                    return;
+                let kind = tokio::select! {
+                    _ = interrupt.recv() => SignalKind::interrupt(),
+                    () = terminate() => SignalKind::terminate(),
+                    () = hangup() => SignalKind::hangup(),
+                };
+                let is_key = kind == SignalKind::interrupt();
+                // a lost terminal is no request to hurry
+                if !is_key
+                    && first.is_some_and(|at: std::time::Instant| {
+                        kind == SignalKind::hangup() || at.elapsed() < ECHO
+                    })
+                {
+                    continue;
                 }
+                first.get_or_insert_with(std::time::Instant::now);
+
                 let before = run.interrupt();
                 if before == 0 && !run.shared.options.ansible_mode {
-                    display::err("\nfinishing the running tasks (press Ctrl-C again to stop at once)");
+                    let how = if is_key { "press Ctrl-C again" } else { "send SIGTERM" };
+                    display::err(&format!("\nfinishing the running tasks ({how} to stop at once)"));
                     continue;
                 }
                 // tasks that end with this process have not failed, so nothing is printed after this message
@@ -526,8 +561,12 @@ pub fn watch_interrupts(run: &Arc<Run>) {
                     end_children();
                     std::thread::sleep(std::time::Duration::from_millis(30));
                 }
+                // ansible-core dies of these two, which a shell reports with this status
+                let is_fatal = !is_key && run.shared.options.ansible_mode;
+                let status =
+                    if is_fatal { 128 + kind.as_raw_value() } else { super::status::INTERRUPTED.into() };
                 #[expect(clippy::exit, reason = "an interrupt means at once")]
-                std::process::exit(i32::from(super::status::INTERRUPTED));
+                std::process::exit(status);
             }
         });
     };
