@@ -17,8 +17,8 @@
       check_mode: false
       until: >-
         pg_list.rc == 0
-        and pg_list.stdout | from_json | selectattr('Role', 'equalto', 'Leader')
-          | selectattr('State', 'equalto', 'running') | length == 1
+        and pg_list.stdout | from_json | selectattr('Role', 'in', ['Leader', 'Standby Leader'])
+          | selectattr('State', 'in', ['running', 'streaming', 'in archive recovery']) | length == 1
       retries: "{{ pg_launch_timeout | int // 2 }}"
       delay: 2
   rescue:

@@ -345,7 +345,10 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
             || tag("failover_priority").and_then(Value::as_int).is_some_and(|it| it <= 0),
             Value::is_truthy,
         ),
-        no_sync: tag("nosync").is_some_and(Value::is_truthy),
+        no_sync: tag("nosync").map_or_else(
+            || tag("sync_priority").and_then(Value::as_int).is_some_and(|it| it <= 0),
+            Value::is_truthy,
+        ),
         is_fenced: data.get("fenced").is_some_and(Value::is_truthy),
     }))
 }

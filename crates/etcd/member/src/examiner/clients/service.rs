@@ -89,7 +89,7 @@ pub(super) fn describe(ctx: &Ctx, unit: &str, config: &str) -> Result<Service, U
         pid,
         user: Some(get("User").to_owned()).filter(|user| !user.is_empty()),
         is_enabled: get("UnitFileState") == "enabled",
-        stops_only_main: get("KillMode") == "process",
+        stops_only_main: matches!(get("KillMode"), "process" | "none"),
         started: started.map(Timestamp::as_second),
         knows_config: config.is_empty() || started.is_some_and(|started| is_unchanged(config, started)),
         is_edited: std::fs::canonicalize(config)
