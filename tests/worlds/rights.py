@@ -25,12 +25,13 @@ LIFE = [
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
     rf"process (sshd\S* of .*|.* of (writer-\d+|busy|creator|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
-# The helper, the results that it keeps, the notes on running processes, and what ends a pause and then removes itself.
+# The helper, the results that it keeps, the notes on running processes and restarts, and what ends a pause and then removes itself.
 RECORDS = [
     r"(/root|/home/\w+)/\.cache(/quorate.*)?",
     r"/(var/tmp|tmp|dev/shm)/quorate-\w+(/.*)?",
     "/run(/systemd/system)?/quorate-[^/]*",
     r".*/quorate-resume-[\w-]+\.(sh|service)",
+    r"/var/lib/quorate(/[\w.@-]+\.unchecked)?",
 ]
 
 AREAS = {

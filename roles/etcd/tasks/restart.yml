@@ -25,6 +25,9 @@
             process: "{{ etcd_process }}"
             data: "{{ etcd_data }}"
             warn: "{{ etcd_shows_changes | default(false) }}"
+            worked: "{{ etcd_served.works }}"
+            rollback: "{{ not etcd_changes_release | default(false) }}"
+          register: etcd_prepared
           when: etcd_runner.has_host
 
         - ansible.builtin.include_role:
@@ -57,12 +60,13 @@
           etcd_plan:
             request: served
             worked: "{{ etcd_served.works }}"
+            earlier: "{{ etcd_prepared.earlier | default([]) }}"
           register: etcd_served_again
 
-        # The way back then leads to the new process, so it has nothing to do.
+        # Until then, a later run takes this restart up again. Afterwards, the way back has nothing to do.
         - name: Note what the new process runs with
           etcd_fallback:
-            state: noted
+            state: checked
             process: "{{ etcd_process }}"
             data: "{{ etcd_data }}"
           when: etcd_runner.has_host
@@ -101,13 +105,14 @@
           etcd_plan:
             request: served
             worked: "{{ etcd_served.works }}"
+            earlier: "{{ etcd_prepared.earlier | default([]) }}"
           register: etcd_served_as_before
           ignore_errors: true
           when: etcd_way_back.why is defined and etcd_as_before is not failed
 
         - name: Note what that process runs with
           etcd_fallback:
-            state: noted
+            state: checked
             process: "{{ etcd_process }}"
             data: "{{ etcd_data }}"
           when: etcd_way_back.why is defined

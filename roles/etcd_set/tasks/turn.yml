@@ -66,6 +66,13 @@
         name: etcd
         tasks_from: wake
 
+    - name: Note that the member runs as before
+      etcd_fallback:
+        state: checked
+        process: "{{ etcd_process }}"
+        data: "{{ etcd_data }}"
+      when: etcd_set_plan.edits[etcd_turn] != []
+
     - name: Report that the member has its old files again
       ansible.builtin.fail:
         msg: "{{ etcd_turn }} could not restart with the new settings, and has its old files again. Its log has the cause: {{ etcd_runner.log }}"

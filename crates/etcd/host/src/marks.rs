@@ -2,7 +2,7 @@
 //!
 //! In: the texts of [`MARKS`] and of the member's configuration. Out: its [`Marks`].
 //!
-//! **Invariant:** a comment is read only if the file is missing, as on members of 0.6.0 and before.
+//! **Invariant:** the configuration is read only if the file is damaged, or missing as on members of 0.6.0 and before.
 //!
 //! Not here: what the marks are for a new configuration (`crates/etcd/role`).
 
@@ -26,49 +26,54 @@ pub struct Marks {
     pub deletes_joining: bool,
 }
 
-/// Why [`MARKS`] cannot be used.
+/// [`MARKS`] has this format of a later release.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MarksError {
-    /// It has this later format.
-    Newer(u32),
-    /// The parser's message.
-    Damaged(String),
-}
+pub struct LaterFormat(pub u32);
 
-impl std::fmt::Display for MarksError {
+impl std::fmt::Display for LaterFormat {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Newer(version) => {
-                write!(
-                    f,
-                    "{MARKS} has format {version}, and this release of Quorate reads {VERSION}: use a later release"
-                )
-            }
-            Self::Damaged(why) => write!(f, "{MARKS} is damaged ({why}): copy it from another member"),
-        }
+        write!(
+            f,
+            "{MARKS} has format {}, and this release of Quorate reads {VERSION}: use a later release",
+            self.0
+        )
     }
 }
 
-impl std::error::Error for MarksError {}
+impl std::error::Error for LaterFormat {}
+
+/// The format of a text of [`MARKS`], if a later release has written it.
+pub fn later_format(file: &str) -> Option<u32> {
+    #[derive(Deserialize)]
+    struct Head {
+        version: u32,
+    }
+    serde_json::from_str(file).ok().map(|Head { version }| version).filter(|version| *version > VERSION)
+}
 
 impl Marks {
     /// The marks of a member with these two files.
     ///
     /// # Errors
-    /// The file of marks is damaged, or is of a later release.
-    pub fn of(file: Option<&str>, configuration: &str) -> Result<Self, MarksError> {
-        #[derive(Deserialize)]
-        struct Head {
-            version: u32,
-        }
+    /// The file of marks is of a later release.
+    pub fn of(file: Option<&str>, configuration: &str) -> Result<Self, LaterFormat> {
         let Some(file) = file else { return Ok(Self::from_comments(configuration)) };
-        let damaged = |error: serde_json::Error| MarksError::Damaged(error.to_string());
-
-        let Head { version } = serde_json::from_str(file).map_err(damaged)?;
-        if version > VERSION {
-            return Err(MarksError::Newer(version));
+        if let Some(version) = later_format(file) {
+            return Err(LaterFormat(version));
         }
-        serde_json::from_str(file).map_err(damaged)
+        Ok(serde_json::from_str(file).unwrap_or_else(|_| Self::derived(configuration)))
+    }
+
+    /// In place of a damaged file. A project's template may have no comments. In doubt, a member without data has served, so
+    /// that it founds no cluster.
+    fn derived(configuration: &str) -> Self {
+        let port = quorate_settings::readable_part(configuration.as_bytes());
+        let demands = port.get("client-cert-auth").is_some_and(|value| quorate_settings::is_true(value));
+        Self {
+            keeps_logins: port.contains_key("cert-file") && !demands,
+            deletes_joining: true,
+            ..Self::from_comments(configuration)
+        }
     }
 
     /// Up to 0.6.0, the marks were comments of the configuration.
@@ -104,10 +109,24 @@ mod tests {
     }
 
     #[test]
-    fn file_that_cannot_be_read_is_not_an_empty_one() {
-        assert_eq!(Marks::of(Some(r#"{"version": 2}"#), COMMENTED), Err(MarksError::Newer(2)));
-        for damaged in ["", "{}", r#"{"version": 1}"#] {
-            assert!(matches!(Marks::of(Some(damaged), COMMENTED), Err(MarksError::Damaged(_))), "{damaged}");
+    fn file_of_a_later_release_is_not_guessed() {
+        assert_eq!(Marks::of(Some(r#"{"version": 2}"#), COMMENTED), Err(LaterFormat(2)));
+    }
+
+    #[test]
+    fn damaged_file_is_derived_from_the_configuration() {
+        for (damaged, demands) in [("", false), ("{}", true), (r#"{"version": 1"#, false), ("\0\0", true)] {
+            let configuration = format!(
+                "corrupt-check-time: 5\nclient-transport-security:\n  cert-file: /a\n  client-cert-auth: {demands}\n\
+                 peer-transport-security:\n  client-cert-auth: true\n"
+            );
+            let expected = Marks {
+                version: 1,
+                corruption_checks: vec!["corrupt-check-time: 5".to_owned()],
+                keeps_logins: !demands,
+                deletes_joining: true,
+            };
+            assert_eq!(Marks::of(Some(damaged), &configuration), Ok(expected), "{damaged}");
         }
     }
 }

@@ -65,6 +65,9 @@ pub struct MemberReport {
     /// Who has set the member up, if it is a unit whose files are not Quorate's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_author: Option<String>,
+    /// The format of its [`marks`](crate::marks), if this release cannot read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub later_format: Option<u32>,
     /// Whether it has a container or a manifest for its member.
     pub definition: Definition,
     /// A person has started the process, or a unit that runs other programs, too. So nothing stops and starts it alone.
@@ -368,6 +371,8 @@ pub enum Oddity {
     StartsElsewhere(String),
     /// This drop-in starts it with former settings, since it has not served with those in its files.
     FellBack(String),
+    /// A run has begun to restart it, and the check after that has not passed.
+    Unchecked,
     /// Its container did not serve with the text that is now in this file, and has the former one again.
     NotApplied(String),
     /// Another directory has a longer log of the same member.

@@ -307,6 +307,7 @@ impl State<'_> {
                 || host.facts.is_some_and(|facts| {
                     facts.oddities.iter().any(|it| matches!(it, crate::facts::Oddity::FellBack(_)))
                 })
+                || host.is_unchecked()
                 || !self.renamed(host).is_empty();
             is_outdated && !host.wanted.keeps_files && !is_started(host)
         };

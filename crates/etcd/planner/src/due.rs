@@ -123,10 +123,10 @@ impl Due {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
             // a restart would use the same files again, whatever the inventory has by now
-            Self::Odd { host, what: Oddity::FellBack(_) } if !keeps_files(host) => {
+            Self::Odd { host, what: Oddity::FellBack(_) | Oddity::Unchecked } if !keeps_files(host) => {
                 vec![Cure::Configure(Vec::new())]
             }
-            Self::Odd { host, what: Oddity::FellBack(_) | Oddity::NotApplied(_) } => {
+            Self::Odd { host, what: Oddity::FellBack(_) | Oddity::NotApplied(_) | Oddity::Unchecked } => {
                 vec![Cure::Request(Request::Restart { hosts: vec![host.clone()], since: None })]
             }
             // not a restart: etcd may not start with that configuration, so `sync` first writes that of the inventory
@@ -179,6 +179,9 @@ impl fmt::Display for Due {
                 f,
                 "etcd on {host} runs with its former settings from {path}, since it or another member did not serve with the changed ones: correct these first"
             ),
+            Self::Odd { host, what: Oddity::Unchecked } => {
+                write!(f, "a restart of etcd on {host} has begun, and has not passed its check")
+            }
             Self::Odd { host, what: Oddity::DataBeside { path, .. } } => {
                 write!(f, "etcd on {host} seems to have begun anew: {path} has more data of the same member")
             }

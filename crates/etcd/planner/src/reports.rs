@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use quorate_host::marks::{Marks, MarksError};
+use quorate_host::marks::{LaterFormat, Marks};
 use serde::{Deserialize, Serialize};
 
 use crate::facts::LogEnd;
@@ -174,9 +174,10 @@ impl LiveView {
     }
 
     /// What its member remembers; `None` if it has no configuration yet.
-    pub fn marks(&self) -> Result<Option<Marks>, MarksError> {
+    pub fn marks(&self) -> Result<Option<Marks>, LaterFormat> {
+        // a crash may have left both empty
         let (marks, configuration) = (self.file("quorate.json"), self.file("etcd.conf"));
-        if marks.is_none() && configuration.is_none() {
+        if marks.is_none_or(str::is_empty) && configuration.is_none_or(str::is_empty) {
             return Ok(None);
         }
         Marks::of(marks, configuration.unwrap_or_default()).map(Some)

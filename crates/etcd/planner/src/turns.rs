@@ -49,13 +49,22 @@ impl Upkeep {
     }
 }
 
+impl Host<'_> {
+    /// Whether a restart of its member has begun, and has not passed its check.
+    pub(crate) fn is_unchecked(&self) -> bool {
+        self.facts.is_some_and(|facts| facts.oddities.contains(&crate::facts::Oddity::Unchecked))
+    }
+}
+
 impl<'a> State<'a> {
-    /// These hosts: members that are not healthy first, and the leader last, so that the leadership changes only once.
+    /// These hosts: members that are not healthy first, and the leader last, so that the leadership changes only once. An
+    /// interrupted restart is checked before the next member gets the same change.
     pub(crate) fn in_turn(&self, names: &[String]) -> Vec<Host<'a>> {
         let mut hosts = self.named(names);
         hosts.sort_by_key(|host| {
-            self.entry(&host.wanted.name)
-                .map(|member| (member.is_healthy(), Some(member.id) == self.facts.cluster.leader))
+            self.entry(&host.wanted.name).map(|member| {
+                (member.is_healthy(), !host.is_unchecked(), Some(member.id) == self.facts.cluster.leader)
+            })
         });
         hosts
     }

@@ -138,7 +138,7 @@ pub(crate) fn corruption_checks(vars: &Vars<'_>) -> Result<Vec<&'static str>> {
 
 /// The member whose `etcd.conf` is read for [`corruption_checks`], if this host gets a member of a running cluster, and has none.
 pub(crate) fn configuration_models(vars: &Vars<'_>) -> Result<Vec<String>> {
-    if vars.seen()?.file("etcd.conf").is_some()
+    if vars.seen()?.file("etcd.conf").is_some_and(|text| !text.is_empty())
         || vars.flag("etcd_adopted")?
         || vars.is_process()?
         || !vars.is_existing()?

@@ -241,6 +241,7 @@ pub static SPECS: &[Spec] = &[
         Param::list("without", ParamType::Str).doc("For `pigsty`: hosts that these files must not list as members."),
         Param::int("renew_days").default_int(0).doc("For the line `certificate`: a certificate that expires within so many days is issued again."),
         Param::list("worked", ParamType::Str).doc("For `served`, after a restart: the result `works` from before. The module fails unless all of that works again, and the member keeps running."),
+        Param::list("earlier", ParamType::Str).doc("With `worked`: what has worked before a restart that was interrupted. The module fails if the member refuses any of that."),
         Param::list("purged", ParamType::Str).doc("For `verify`: hosts whose members were just purged, and need not be healthy."),
         Param::bool("discard_data").default_bool(false).doc("For `replace`: also replace members whose data is intact."),
         Param::str("since").doc("For `restart`: leave out members that have started since this time, in seconds since 1970."),

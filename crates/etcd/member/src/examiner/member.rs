@@ -16,6 +16,7 @@ use quorate_data::wal::{self, history};
 use quorate_data::{alarms, bolt, revision};
 use quorate_host::Runtime;
 use quorate_host::id::MemberId;
+use quorate_host::marks;
 use quorate_host::member::{
     CONFIGURATION, DataFacts, Definition, Denied, LoggedMember, Mark, MemberReport, NextStart,
     OFFICIAL_RELEASE, Oddity, OtherDirectory, Process, Room,
@@ -114,6 +115,7 @@ impl Presence {
                 etcd_fallback::remember(runtime, &name, super::Process(*pid));
             }
             all.extend(etcd_fallback::in_use(runtime, &name, settings));
+            all.extend(etcd_fallback::is_unchecked(runtime, &name).then_some(Oddity::Unchecked));
         }
         if let Some(end) = open {
             all.extend(
@@ -183,6 +185,9 @@ impl Presence {
             oddities,
             machine: self.machine(),
             other_author: self.other_author(&settings),
+            later_format: std::fs::read_to_string(self.path(marks::MARKS))
+                .ok()
+                .and_then(|it| marks::later_format(&it)),
             is_unread: self.process.get("has_log_inside").and_then(Value::as_bool) == Some(true),
             process: match &self.holders {
                 None => Process::Running,
@@ -193,7 +198,7 @@ impl Presence {
             },
             clock: now(),
             is_outdated: settings.config_file() == Some(&self.path(CONFIGURATION))
-                && is_outdated(plain::prefix(&self.process)),
+                && has_files_of_start(plain::prefix(&self.process)) == Some(false),
             started: statuses.iter().filter_map(|(_, started)| *started).min(),
             running_quota: running.and_then(|pid| running_quota(pid, &settings)),
             data,
@@ -239,15 +244,15 @@ fn room(directory: &Path) -> Option<Room> {
     Some(Room { free: bytes(disk.f_bavail), size: bytes(disk.f_blocks) })
 }
 
-/// Whether the files of the role have changed since its unit recorded their hash, which leaves out comments and the lists
-/// of members.
-fn is_outdated(prefix: &str) -> bool {
+/// Whether the files of the role still have the hash that its unit has recorded, which leaves out comments and the lists
+/// of members. `None` if there is no record.
+pub(crate) fn has_files_of_start(prefix: &str) -> Option<bool> {
     let read = |path: &str| std::fs::read_to_string(format!("{prefix}{path}")).ok();
-    let Some(recorded) = read("/run/etcd/started") else { return false };
+    let recorded = read("/run/etcd/started")?;
     let unit = read("/etc/systemd/system/etcd.service").unwrap_or_default();
     let files = match unit.lines().find(|line| line.contains(">/run/etcd/started")) {
         Some(command) => command.split(' ').filter(|word| word.starts_with("/etc/")).collect(),
-        None if prefix.is_empty() => return false,
+        None if prefix.is_empty() => return None,
         None => vec!["/etc/etcd/ca.crt", CONFIGURATION],
     };
 
@@ -259,7 +264,7 @@ fn is_outdated(prefix: &str) -> bool {
         hash.update(line);
         hash.update("\n");
     }
-    !recorded.starts_with(&quorate_value::hex(&hash.finalize()))
+    Some(recorded.starts_with(&quorate_value::hex(&hash.finalize())))
 }
 
 /// The snapshot and the token from which `etcd_restore` has created a data directory.

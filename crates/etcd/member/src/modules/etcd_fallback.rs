@@ -2,12 +2,13 @@
 //!
 //! Each look at a member notes what its process runs with, as long as its files still show that.
 //!
-//! **Invariant:** neither the user's edit nor the data is lost.
+//! **Invariants.** Neither the user's edit nor the data is lost. A restart is unfinished until its check has passed ([`unchecked`]).
 
 mod container;
 mod former;
 mod lines;
 mod shadows;
+mod unchecked;
 mod unit;
 
 pub(crate) use unit::{drop_in, end};
@@ -28,6 +29,7 @@ use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_settings::trial::Trial;
 use std::path::Path;
+use unchecked::Unchecked;
 
 /// The `etcd_fallback` module.
 pub struct EtcdFallback;
@@ -35,14 +37,17 @@ pub struct EtcdFallback;
 static SPEC: Spec = Spec::new("etcd_fallback", "Brings an etcd member in a unit or a container back with the settings that it ran with before a restart.")
     .collection("quorate.etcd")
     .params(&[
-        Param::str("state").required().choices(&["noted", "prepared", "used", "held"]).doc(
+        Param::str("state").required().choices(&["noted", "prepared", "checked", "used", "held"]).doc(
             "`noted` records what the process runs with. `prepared` also ends an earlier way back, and returns `differences` to \
-             the next start. `used` starts the member as it was noted, if its settings have changed, and then returns `why` and `next`. \
+             the next start. The restart then counts as unfinished until `checked`, and a second `prepared` returns in `earlier` what \
+             has worked before the first. `used` starts the member as it was noted, if its settings have changed, and then returns `why` and `next`. \
              `held` restarts nothing, but lets a unit whose files have changed make its next start as it was noted.",
         ),
         Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs."),
         Param::path("data").doc("The member's data directory. Default: the one in its settings."),
         Param::bool("warn").default_bool(false).doc("For `prepared`: whether the differences are printed as warnings."),
+        Param::list("worked", ParamType::Str).doc("For `prepared`: what works at the member before its restart."),
+        Param::bool("rollback").default_bool(true).doc("For `prepared`: whether the member may start again as it runs now."),
     ]);
 
 impl Module for EtcdFallback {
@@ -68,7 +73,11 @@ impl Module for EtcdFallback {
         match args.text("state") {
             "used" => way.go(),
             "held" => way.hold(),
-            "prepared" => way.prepare(args.bool("warn")),
+            "prepared" => way.prepare(args),
+            "checked" => {
+                Unchecked::forget(way.name);
+                way.note().map(|()| Outcome::ok())
+            }
             _ => way.note().map(|()| Outcome::ok()),
         }
     }
@@ -105,6 +114,37 @@ pub(crate) fn in_use(runtime: Runtime, name: &str, settings: &StartSettings) -> 
     aside.find(|path| Path::new(path).exists()).map(Oddity::NotApplied)
 }
 
+/// Whether a restart has begun, and has not passed its check.
+pub(crate) fn is_unchecked(runtime: Runtime, name: &str) -> bool {
+    has_way_back(runtime) && Unchecked::exists(name)
+}
+
+/// For a member that is stopped for good.
+pub(crate) fn forget_restart(runtime: Runtime, name: &str) {
+    if has_way_back(runtime) {
+        Unchecked::forget(name);
+    }
+}
+
+/// What is said before a restart. If it `shows_changes`, it may have none; otherwise a change is its reason.
+fn warning(former: &Former, shows_changes: bool) -> Option<String> {
+    const NONE: &str =
+        "There is no way back, since its former settings are not known, or force a new cluster";
+    if !shows_changes {
+        return former.settings().is_none().then(|| format!("this restart changes etcd. {NONE}"));
+    }
+
+    let doubt = match former.settings() {
+        Some(_) if former.unit_files.values().all(Option::is_some) => String::new(),
+        Some(_) => {
+            ". A way back would have its former command, variables and user, but not the rest of its former unit".to_owned()
+        }
+        None => format!(". {NONE}"),
+    };
+    let differences = former.differences.join("; ");
+    (!differences.is_empty()).then(|| format!("this restart changes etcd: {differences}{doubt}"))
+}
+
 struct WayBack<'a> {
     ctx: &'a Ctx,
     runtime: Runtime,
@@ -125,52 +165,69 @@ impl WayBack<'_> {
     }
 
     fn note(&self) -> Result<(), Failure> {
-        if Former::load(self.name).is_some_and(|former| former.still_runs()) {
+        if Former::valid(self.name).is_some() {
             return Ok(());
         }
         Former::forget(self.name);
         self.running().map_or(Ok(()), |former| former.store(self.name))
     }
 
-    fn prepare(&self, warns: bool) -> Result<Outcome, Failure> {
-        let (ctx, running) = (self.ctx, self.running());
-        let present = running.as_ref().map(|running| running.process);
+    fn prepare(&self, args: &Args) -> Result<Outcome, Failure> {
+        let (ctx, warns) = (self.ctx, args.bool("warn"));
         let is_in_use = self.runtime == Runtime::Systemd && drop_in(self.name).exists();
-        let mut outcome = Outcome::changed_if(is_in_use);
-
-        if let Some(mut former) = Former::valid(self.name).or(running) {
-            former.process = present.unwrap_or_default();
-            former.is_fallback |= is_in_use;
-            former.container = self.member.spec().map(Definition::of);
-            let (next, newer) = self.as_written(&former);
-            former.differences = self.differences(&former, &next, &newer, warns);
+        let mut running = Former::valid(self.name).or_else(|| self.running());
+        if let Some(running) = &mut running {
+            running.is_fallback |= is_in_use;
+            running.container = self.member.spec().map(Definition::of);
             if !ctx.check {
-                former.store(self.name)?;
-                // A later edit replaces the one that was not applied.
-                for path in newer.iter().filter(|_| former.container.is_some()) {
-                    std::fs::remove_file(format!("{path}{NOT_APPLIED}")).ok();
-                }
+                running.store(self.name)?;
+            }
+        }
+
+        // After an interrupted restart, the last process that has passed a check is the one before it.
+        let earlier = Unchecked::load(self.name);
+        let process = running.as_ref().map(|it| it.process).unwrap_or_default();
+        let mut record = Unchecked {
+            process,
+            is_repeated: earlier.as_ref().is_some_and(|it| it.is_repeated || it.process != process),
+            worked: earlier.as_ref().map(|it| it.worked.clone()).unwrap_or_default(),
+            ..Unchecked::default()
+        };
+        let mut outcome =
+            Outcome::changed_if(is_in_use).with("earlier", crate::examiner::view(&record.worked));
+        record.worked.extend(args.strings("worked"));
+
+        let kept = earlier.filter(|_| record.is_repeated).and_then(|it| it.rollback(running.as_ref()));
+        if let Some(mut former) = kept.or(running) {
+            former.process = process;
+            let (next, newer) = self.as_written(&former);
+            let mut differences = self.differences(&former, &next, &newer, warns);
+            // The process that has read the edit of an interrupted restart is not older than its files.
+            if differences.is_empty() && newer.is_empty() {
+                differences = std::mem::take(&mut former.differences);
+            }
+            former.differences = differences;
+
+            // A later edit replaces the one that was not applied.
+            for path in newer.iter().filter(|_| former.container.is_some() && !ctx.check) {
+                std::fs::remove_file(format!("{path}{NOT_APPLIED}")).ok();
             }
 
             outcome = outcome.with("differences", crate::examiner::view(&former.differences));
-            if warns && !former.differences.is_empty() {
-                let doubt = match former.settings() {
-                    Some(_) if former.unit_files.values().all(Option::is_some) => "",
-                    Some(_) => {
-                        ". A way back would have its former command, variables and user, but not the rest of its former unit"
-                    }
-                    None => {
-                        ". There is no way back, since its former settings are not known, or force a new cluster"
-                    }
-                };
-                outcome = outcome
-                    .warn(format!("this restart changes etcd: {}{doubt}", former.differences.join("; ")));
+            if args.bool("rollback") {
+                if let Some(text) = warning(&former, warns) {
+                    outcome = outcome.warn(text);
+                }
+                let cas = READ_AT_START.iter().filter(|name| **name != "config-file");
+                record.cas = cas.filter_map(|name| std::fs::read_to_string(next.path(name)?).ok()).collect();
+                record.settings = next.all().clone();
+                record.former = Some(former);
             }
-        } else if !ctx.check {
-            // What an earlier process ran with is no way back.
-            Former::forget(self.name);
         }
 
+        if !ctx.check {
+            record.store(self.name)?;
+        }
         if is_in_use {
             end(ctx, self.name)?;
         }
@@ -258,19 +315,31 @@ impl WayBack<'_> {
     }
 
     fn go(&self) -> Result<Outcome, Failure> {
-        let Some(mut former) = Former::load(self.name).filter(|former| former.settings().is_some()) else {
-            return Ok(Outcome::ok());
-        };
+        let Some(record) = Unchecked::load(self.name) else { return Ok(Outcome::ok()) };
+        let (running, is_repeated) = (self.running().map(|it| it.process), record.is_repeated);
+        let former = record.former.filter(|former| former.settings().is_some());
 
         // After a refused restart, all is as it was before.
-        if former.still_runs() {
-            if former.is_fallback {
-                unit::install(self.ctx, self.name, &former)?;
+        if running == Some(record.process) {
+            let fallback = former.filter(|former| former.is_fallback);
+            if let Some(former) = &fallback {
+                unit::install(self.ctx, self.name, former)?;
             }
-            former.differences.clear();
-            return former.store(self.name).map(|()| Outcome::changed_if(former.is_fallback));
+            if !is_repeated {
+                Unchecked::forget(self.name);
+            }
+            return Ok(Outcome::changed_if(fallback.is_some()));
         }
 
+        let outcome = former.map_or_else(|| Ok(Outcome::ok()), |former| self.return_to(&former))?;
+        // A member that is down counts as done nowhere.
+        if running.is_none() {
+            Unchecked::forget(self.name);
+        }
+        Ok(outcome)
+    }
+
+    fn return_to(&self, former: &Former) -> Result<Outcome, Failure> {
         let mut why = former.differences.clone();
         if let Some((old, new)) = former.container.as_ref().zip(self.member.spec()) {
             // Another release may have changed the data.
@@ -285,14 +354,14 @@ impl WayBack<'_> {
         why.extend(self.last_complaint().map(|words| format!("its log: {words}")));
 
         let next = if let Some(definition) = &former.container {
-            match definition.bring_back(self.ctx, self.process, &former)?.join(" and ") {
+            match definition.bring_back(self.ctx, self.process, former)?.join(" and ") {
                 kept if kept.is_empty() => "The change was taken back".to_owned(),
                 kept => format!(
                     "Your change is kept in {kept}: correct it, put it back, and restart the member again"
                 ),
             }
         } else {
-            unit::install(self.ctx, self.name, &former)?;
+            unit::install(self.ctx, self.name, former)?;
             unit::restart(self.ctx, self.name)?;
             format!(
                 "They are in {}. Your change is kept: correct it, and restart the member again",

@@ -68,6 +68,10 @@ impl Module for EtcdService {
             sets_flags: args.bool("set_flags"),
             data: args.nonempty("data").map(std::path::Path::new),
         };
+        if args.text("state") == "absent" && !ctx.check {
+            let kind = quorate_host::Runtime::of(process.all()).unwrap_or_default();
+            super::etcd_fallback::forget_restart(kind, process.nonempty("name").unwrap_or("etcd"));
+        }
         match args.text("state") {
             "started" => runtime.start(&change, false),
             "restarted" => runtime.start(&change, true),

@@ -501,9 +501,12 @@ fn check_owners(session: &EtcdSession<'_>, situation: &Situation) -> Result<(), 
 
     let context = EtcdContext::of(session.call);
     for (host, report) in &facts.hosts {
-        if let Some(author) = &report.other_author
-            && let Some(why) = ownership::refusal(&context.scope(host), author)
-        {
+        let of_others =
+            report.other_author.as_ref().and_then(|it| ownership::refusal(&context.scope(host), it));
+        let of_later_release = report.later_format.map(|format| {
+            format!("on {host}, {}. Nothing was changed", quorate_host::marks::LaterFormat(format))
+        });
+        if let Some(why) = of_others.or(of_later_release) {
             let what = request::describe(request, &inventory.cluster);
             return Err(TaskFailure::action(format!("cannot {what}: {why}"))
                 .because(quorate_run::FailureCause::Refused));

@@ -81,9 +81,10 @@ async fn check_again(
         value(session.call.scope, "etcd_client_ready").and_then(|it| it.to_bool_loose()) != Some(false);
     let counts = |it: &Attempt| needs_clients || it.kind == AttemptKind::Link;
 
+    let names = [worked.clone(), session.args.strings("earlier")].concat();
     let (began, mut lost) = (Instant::now(), Vec::new());
-    for tries in (1..).take_while(|_| !worked.is_empty()) {
-        lost = lost_among(&worked, try_all(session, member, Some(&worked)).await);
+    for tries in (1..).take_while(|_| !names.is_empty()) {
+        lost = lost_among(&worked, try_all(session, member, Some(&names)).await, &names);
 
         let limit = if lost.iter().any(is_refused) { REFUSAL_TIMEOUT } else { ANSWER_TIMEOUT };
         let is_over = tries >= TRIES && began.elapsed() >= session.cluster.election_timeout(limit);
@@ -116,8 +117,9 @@ async fn check_again(
     Ok(())
 }
 
-/// Those of `worked` that were not seen to work `now`.
-fn lost_among(worked: &[String], now: Result<Vec<Attempt>, String>) -> Vec<Attempt> {
+/// Those of `worked` that were not seen to work `now`. What has worked only `earlier` may be gone or off since, so it is lost
+/// only if it is refused.
+fn lost_among(worked: &[String], now: Result<Vec<Attempt>, String>, earlier: &[String]) -> Vec<Attempt> {
     let unknown =
         |name: &str, kind, why| Attempt { name: name.to_owned(), kind, result: Err(Unread::Unfinished(why)) };
     let now = match now {
@@ -129,7 +131,9 @@ fn lost_among(worked: &[String], now: Result<Vec<Attempt>, String>) -> Vec<Attem
         Some(attempt) => attempt.clone(),
         None => unknown(name, AttemptKind::OtherClient, "its host does not show it any more".to_owned()),
     };
-    worked.iter().map(present).filter(|it| it.result.is_err()).collect()
+    let refused =
+        now.iter().filter(|it| is_refused(it) && earlier.contains(&it.name) && !worked.contains(&it.name));
+    worked.iter().map(present).filter(|it| it.result.is_err()).chain(refused.cloned()).collect()
 }
 
 fn describe(attempt: &Attempt) -> String {
@@ -197,14 +201,23 @@ mod tests {
         let worked = ["still", "refused", "gone"].map(str::to_owned);
         let now = vec![attempt("still", true), attempt("refused", false), attempt("never", false)];
 
-        let lost = lost_among(&worked, Ok(now));
+        let lost = lost_among(&worked, Ok(now), &[]);
         let lost: Vec<_> = lost.iter().map(|it| (it.name.as_str(), is_refused(it))).collect();
         assert_eq!(lost, [("refused", true), ("gone", false)]);
     }
 
     #[test]
+    fn lock_out_of_an_interrupted_restart_is_no_excuse() {
+        let earlier = ["still", "refused", "gone"].map(str::to_owned);
+        let now = vec![attempt("still", true), attempt("refused", false), attempt("never", false)];
+
+        let lost = lost_among(&earlier[..1], Ok(now), &earlier);
+        assert_eq!(lost.iter().map(|it| it.name.as_str()).collect::<Vec<_>>(), ["refused"]);
+    }
+
+    #[test]
     fn member_that_is_not_healthy_is_not_excused_with_the_clients() {
-        let lost = lost_among(&["etcdctl".to_owned()], Err("down".to_owned()));
+        let lost = lost_among(&["etcdctl".to_owned()], Err("down".to_owned()), &[]);
         assert_eq!(lost.iter().map(|it| it.kind).collect::<Vec<_>>(), [AttemptKind::Link]);
     }
 }

@@ -208,6 +208,12 @@ async fn change(
             .lines
             .push(format!("{name}: the files have these settings, but the member has not restarted since"));
     }
+    let is_unchecked = |host: &quorate_host::member::MemberReport| {
+        host.oddities.contains(&quorate_host::member::Oddity::Unchecked)
+    };
+    if change.lines.is_empty() && facts.hosts.get(name).is_some_and(is_unchecked) {
+        change.lines.push(format!("{name}: its last restart has not passed its check"));
+    }
     Ok(Change { settings, ..change })
 }
 

@@ -16,6 +16,7 @@ impl State<'_> {
         }
         let is_fresh = |host: &Host<'_>| {
             since.zip(host.facts.and_then(|it| it.started)).is_some_and(|(since, at)| at >= since)
+                && !host.is_unchecked()
         };
         hosts.retain(|host| !is_fresh(host) && !self.done.contains(&Step::Restart(host.name())));
         for host in hosts {

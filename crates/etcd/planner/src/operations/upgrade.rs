@@ -122,14 +122,16 @@ impl State<'_> {
                 true if !to.covers(runs) => {
                     return Err(UpgradeRefusal::StillRuns { host: host.name(), runs }.into());
                 }
-                false if is_outdated(&host, runs, to) => due.push(host),
+                false if is_outdated(&host, runs, to) || host.is_unchecked() && !downgrade => due.push(host),
                 _ => {}
             }
         }
         if due.is_empty() {
             return Ok(());
         }
-        due.sort_by_key(|host| self.entry(&host.wanted.name).map(|it| it.id) == self.facts.cluster.leader);
+        due.sort_by_key(|host| {
+            (!host.is_unchecked(), self.entry(&host.wanted.name).map(|it| it.id) == self.facts.cluster.leader)
+        });
         self.push_once(Step::Snapshot);
         due.iter().try_for_each(|host| self.check_restart(host))?;
         // 3.7 cannot replay what 3.5 has written to the log

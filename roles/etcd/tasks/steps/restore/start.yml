@@ -27,6 +27,14 @@
     members: "{{ {inventory_hostname: etcd_me} }}"
     timeout: "{{ etcd_do.run.restored_timeout }}"
 
+# After the next task, the file no longer shows that.
+- name: Note what the member runs with
+  etcd_fallback:
+    state: noted
+    process: "{{ etcd_process }}"
+    data: "{{ etcd_data }}"
+  when: not etcd_adopted
+
 - name: Set initial-cluster-state to existing
   ansible.builtin.lineinfile:
     path: /etc/etcd/etcd.conf

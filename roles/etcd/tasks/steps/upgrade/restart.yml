@@ -39,5 +39,5 @@
 
 - ansible.builtin.import_tasks: ../../restart.yml
   vars:
-    etcd_skips_way_back: true    # the former program may not read the data any more
+    etcd_changes_release: true    # the former program may not read the data any more
     etcd_turn: "{{ inventory_hostname }}"

@@ -2,6 +2,7 @@
 
 use crate::examiner::files::newer;
 use crate::examiner::installation::{file_of_process, is_member, variables};
+use crate::examiner::member::has_files_of_start;
 use crate::examiner::process::Process;
 use quorate_host::marks::MARKS;
 use quorate_host::member::CONFIGURATION;
@@ -11,12 +12,9 @@ use quorate_settings::{Settings, from_command, readable_part};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
-use std::time::Duration;
 
 /// The settings whose files etcd reads only at its start. It reads its own certificate for each connection.
 pub(super) const READ_AT_START: [&str; 3] = ["config-file", "trusted-ca-file", "peer-trusted-ca-file"];
-/// For so long, a run that follows an interrupted restart can still go back.
-const AWAITED: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Former {
@@ -82,7 +80,11 @@ impl Former {
                 former.settings().and_then(|mut all| all.remove(name)).or(former.launched().remove(name));
             let Some(path) = named else { continue };
             let file = file_of_process(process.0, &path);
-            if newer([&file].into_iter(), process).is_empty() {
+            // The role edits the lines for a first start afterwards, which the hash of its unit leaves out.
+            let is_hashed = path == CONFIGURATION && process.unit().as_deref() == Some("etcd");
+            if newer([&file].into_iter(), process).is_empty()
+                || is_hashed && has_files_of_start("") == Some(true)
+            {
                 let text = fs::read_to_string(&file).ok().map(|text| as_member(&file, text));
                 former.files.extend(text.map(|text| (path, text)));
             }
@@ -94,12 +96,9 @@ impl Former {
         serde_json::from_slice(&fs::read(record(name)).ok()?).ok()
     }
 
-    /// The record of the running process, or that of the last one that has served, while a restart is under way.
+    /// The record of the running process.
     pub(super) fn valid(name: &str) -> Option<Self> {
-        let age =
-            fs::metadata(record(name)).and_then(|file| file.modified()).ok()?.elapsed().unwrap_or_default();
-        Self::load(name)
-            .filter(|former| former.still_runs() || !former.differences.is_empty() && age < AWAITED)
+        Self::load(name).filter(Self::still_runs)
     }
 
     pub(super) fn store(&self, name: &str) -> Result<(), Failure> {
@@ -114,6 +113,12 @@ impl Former {
     pub(super) fn still_runs(&self) -> bool {
         let process = Process(self.process.0);
         process.ticks() == Some(self.process.1) && is_member(process)
+    }
+
+    /// The known texts of its CAs.
+    pub(super) fn cas(&self) -> impl Iterator<Item = &String> {
+        let configuration = self.launched().remove("config-file");
+        self.files.iter().filter(move |(path, _)| Some(*path) != configuration.as_ref()).map(|(_, text)| text)
     }
 
     /// Whether a file is known to be as the process has read it.
