@@ -25,4 +25,4 @@
       ansible.builtin.file:
         path: "/etc/default/{{ item }}"
         state: absent
-      loop: [vip-manager.yml.former, vip-manager.yml, vip-manager.quorate.json]
+      loop: [vip-manager.yml.former, vip-manager.yml.tried, vip-manager.yml, vip-manager.quorate.json]

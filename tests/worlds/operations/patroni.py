@@ -275,12 +275,13 @@ def pause_until_the_primary_dies(site: Site, operator: Operator) -> None:
     old, new = postgres.primary(site), postgres.replica(site)
     site.run([old], "sync")
     with paused_by_a_run(site, operator, "resume_after: 900"):
-        site.switch_off(old)
+        # its host shows that it is down; with a host that does not answer, the pause stays
+        site.run([old], "systemctl kill -s KILL patroni; systemctl stop patroni")
         if not soon(
             lambda: postgres.sql(site, new, "select pg_is_in_recovery()") == "f" and postgres.takes_orders(site), 120
         ):
             raise Ending("harm", "the replica does not take over")
-    site.lab.up()
+    site.run([old], "systemctl start patroni")
     expect(soon(lambda: postgres.streams(site), 180), "the old primary does not come back as a replica")
     # without synchronous replication, a failover may lose the last row
     site.lab.write(site.client, {f"{APP}/rows": ""})

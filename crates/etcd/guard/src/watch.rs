@@ -1,7 +1,7 @@
 //! Watches the pauses of a run from the controller, whatever its tasks wait for, and whichever hosts it loses.
 //!
-//! **Invariants.** A pause ends once the primary is lost, if possible before the leader key expires. It stays while the
-//! primary's host shows that PostgreSQL runs without a Patroni that works, since a replica would become a second primary.
+//! **Invariants.** A pause ends once the primary is seen to be down, if possible before the leader key expires. It stays while
+//! PostgreSQL runs, or may run, without a Patroni that works, since a replica would become a second primary.
 //! A run that leaves a pause says so.
 
 use futures::future::{join_all, select_ok};
@@ -9,12 +9,13 @@ use quorate_etcd::{IdleConnection, MemberClient};
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::patroni::host::Instance;
 use quorate_looking::patroni::keys;
-use quorate_looking::patroni::pause::holder;
+use quorate_looking::patroni::pause::{Sight, holder, look, unseen};
 use quorate_looking::reach::ClusterConnections;
 use quorate_planner::clients::PauseOwner;
 use quorate_planner::command::REFRESH;
 use quorate_report::Event;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
@@ -24,8 +25,6 @@ use tokio::time::{sleep, timeout};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which a member may still answer after it has closed its idle connections.
 const LAST_ANSWERS: Duration = Duration::from_secs(2);
-/// The time in which the primary's host has to answer.
-const HOST_TIMEOUT: Duration = Duration::from_secs(8);
 /// The longest time by which a pause delays the end of the run.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -51,6 +50,8 @@ pub struct Pause {
     pub member: Option<String>,
     /// The time after which the hosts end it.
     pub after: Duration,
+    /// The user was asked to decide.
+    pub has_asked: AtomicBool,
 }
 
 impl Watched {
@@ -69,6 +70,13 @@ impl Watched {
     /// Whether the run has paused a cluster, and no task has resumed it since.
     pub fn has_paused(&self, etcd: &str, prefix: &str) -> bool {
         self.state().pauses.contains_key(&(etcd.into(), prefix.into()))
+    }
+
+    /// The instances that were primaries when the run paused a cluster; `None` if it has not.
+    pub fn primaries(&self, etcd: &str, prefix: &str) -> Option<Vec<Instance>> {
+        let state = self.state();
+        let (pause, _) = state.pauses.get(&(etcd.into(), prefix.into()))?;
+        Some(pause.instances.iter().filter(|it| it.primary).cloned().collect())
     }
 
     /// Stops watching a pause, and returns whether there was one.
@@ -123,11 +131,11 @@ impl Pause {
 
     async fn close(&self) {
         let ended = async {
-            if self.member.is_some() || self.is_primary_lost().await {
+            if self.member.is_some() || self.is_primary_lost(false).await {
                 self.end(true).await;
                 return Some(true);
             }
-            self.try_end(&self.connect().await?, false).await
+            self.try_end(&self.connect().await?, None).await
         };
         if timeout(CLOSE_TIMEOUT, Box::pin(ended)).await != Ok(Some(true)) {
             self.context.run.emit(Event::Warning(self.warning()));
@@ -146,9 +154,10 @@ impl Pause {
 
     /// Returns once the pause has ended. Ends it `now`, as soon as it may, or else if the primary is lost.
     async fn end(&self, now: bool) {
+        let since = now.then(Instant::now);
         loop {
             if let Some(client) = self.connect().await {
-                while let Some(has_ended) = Box::pin(self.try_end(&client, now)).await {
+                while let Some(has_ended) = Box::pin(self.try_end(&client, since)).await {
                     if has_ended {
                         return;
                     }
@@ -159,8 +168,8 @@ impl Pause {
         }
     }
 
-    /// Whether the pause has ended; `None` if the member does not answer.
-    async fn try_end(&self, client: &MemberClient, now: bool) -> Option<bool> {
+    /// Whether the pause has ended; `None` if the member does not answer. It has had no purpose `since` that time.
+    async fn try_end(&self, client: &MemberClient, since: Option<Instant>) -> Option<bool> {
         let (first, read) = (&self.instances[0], Instant::now());
         let keys = keys::read(client, &first.prefix).await.ok()?;
         // after a restore or a rebuild, only the Patronis know of the pause at first
@@ -169,13 +178,17 @@ impl Pause {
             return Some(true);
         }
         // a standby cluster has no primary to lose
-        let is_lost = !now
+        let is_lost = since.is_none()
             && settings.standby.is_none()
             && keys.lacks_leader()
             && keys.obstacle(None).is_none()
-            && self.is_primary_lost().await;
-        let ends =
-            is_lost || now && Box::pin(holder(&self.context, &self.instances, &keys, read)).await.is_none();
+            && self.is_primary_lost(true).await;
+        let ends = match since {
+            Some(since) => {
+                Box::pin(holder(&self.context, &self.instances, &keys, (since, read))).await.is_none()
+            }
+            None => is_lost,
+        };
         if ends {
             keys::set_pause(client, &first.prefix, false).await.ok()?;
         }
@@ -188,13 +201,21 @@ impl Pause {
         Some(ends)
     }
 
-    /// Whether no host that had the primary shows that it still runs.
-    async fn is_primary_lost(&self) -> bool {
+    /// Whether each host that had the primary shows that it is down. If the cluster `lacks_leader` and a host shows nothing,
+    /// only a person can decide.
+    async fn is_primary_lost(&self, lacks_leader: bool) -> bool {
         for before in self.instances.iter().filter(|it| it.primary) {
-            let now = timeout(HOST_TIMEOUT, Box::pin(Instance::inspect(&self.context, &before.host))).await;
-            if now.into_iter().flatten().flatten().any(|it| it.prefix == before.prefix && it.primary) {
-                return false;
+            match look(&self.context, before).await {
+                Sight::Down => continue,
+                Sight::Unknown if lacks_leader && !self.has_asked.swap(true, Ordering::Relaxed) => {
+                    let (scope, why) = (before.scope(), unseen(&before.host));
+                    self.context
+                        .run
+                        .emit(Event::Warning(format!("PostgreSQL cluster {scope} stays paused: {why}")));
+                }
+                Sight::Unknown | Sight::Primary(_) => {}
             }
+            return false;
         }
         true
     }

@@ -39,31 +39,76 @@ printf '%s\n' '[Unit]' 'Description=End the pause of Patroni that a run of Quora
 ln -sf "$units/$boot" $units/multi-user.target.wants/
 sync "$script" "${script%/*}" "$units/$boot" $units $units/multi-user.target.wants"#;
 
-/// The instance whose primary keeps the pause from ending, as it is now. The `keys` were asked for at `read`.
+/// What a host shows of a PostgreSQL that was a primary.
+pub enum Sight {
+    /// It still is one.
+    Primary(Box<Instance>),
+    /// It is down, or a replica.
+    Down,
+    /// The host is unreachable or slow, or the reading has failed. It may be cut off, and take writes.
+    Unknown,
+}
+
+/// Asks the host of an instance.
+pub async fn look(context: &EtcdContext, before: &Instance) -> Sight {
+    let found = timeout(HOST_TIMEOUT, Box::pin(Instance::inspect(context, &before.host))).await;
+    let mut found = found.into_iter().flatten().flatten();
+    match found.find(|it| it.prefix == before.prefix && it.name == before.name) {
+        Some(now) if now.primary => Sight::Primary(Box::new(now)),
+        Some(now) if now.state != UnitState::Unreachable => Sight::Down,
+        _ => Sight::Unknown,
+    }
+}
+
+/// A primary that keeps a pause from ending.
+pub struct Holder {
+    pub host: String,
+    /// Its host has answered.
+    pub is_seen: bool,
+    /// Its Patroni may still renew the leader key.
+    pub may_work: bool,
+}
+
+/// The primary that keeps the pause from ending now. The `keys` were asked for at `read`, and no Patroni was killed `since`.
 pub async fn holder(
     context: &EtcdContext,
     instances: &[Instance],
     keys: &ClusterKeys,
-    read: Instant,
-) -> Option<Instance> {
+    (since, read): (Instant, Instant),
+) -> Option<Holder> {
     let leads = |it: &Instance| keys.leader.as_ref().is_some_and(|key| key.name == it.name);
     for before in instances.iter().filter(|it| it.primary || leads(it)) {
-        let found = timeout(HOST_TIMEOUT, Box::pin(Instance::inspect(context, &before.host))).await;
-        let mut found = found.into_iter().flatten().flatten();
-        let Some(now) = found.find(|it| it.prefix == before.prefix && it.primary) else { continue };
-
-        let may_run =
-            |it: &Instance| it.name != now.name && (it.runs() || it.state == UnitState::Unreachable);
-        let primary = Primary {
-            name: &now.name,
-            patroni_age: age(context, &now).await.map(|age| age.saturating_sub(read.elapsed())),
-            has_rival: instances.iter().any(may_run) || keys.members.keys().any(|name| *name != now.name),
+        let (name, host) = (&before.name, before.host.clone());
+        let (holder, patroni_age) = match look(context, before).await {
+            Sight::Down => continue,
+            Sight::Primary(now) => {
+                let age = age(context, &now).await.map(|age| age.saturating_sub(read.elapsed()));
+                (Holder { host, is_seen: true, may_work: now.runs() }, age)
+            }
+            // Another one has been promoted already.
+            Sight::Unknown if keys.leader.is_some() && !leads(before) => continue,
+            // A renewal during this wait shows a Patroni that works, also without its host.
+            Sight::Unknown => {
+                let may_work = leads(before) && !keys.is_overdue(name);
+                (Holder { host, is_seen: false, may_work }, Some(read.saturating_duration_since(since)))
+            }
         };
-        if !may_end(keys, &primary) {
-            return Some(now);
+
+        let may_run = |it: &Instance| it.name != *name && (it.runs() || it.state == UnitState::Unreachable);
+        let has_rival = instances.iter().any(may_run) || keys.members.keys().any(|it| it != name);
+        if !may_end(keys, &Primary { name, patroni_age, has_rival }) {
+            return Some(holder);
         }
     }
     None
+}
+
+/// What a person does about a pause whose primary cannot be seen.
+pub fn unseen(host: &str) -> String {
+    format!(
+        "cannot determine whether its primary still runs on {host}, and a promotion could make two primaries. If that host is \
+         off, end the pause with `patronictl resume` on another one"
+    )
 }
 
 /// The time since a Patroni has started; `None` if it does not run, or waits for etcd.

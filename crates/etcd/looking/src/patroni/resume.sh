@@ -3,7 +3,7 @@
 # and systemd starts it again. The lines before this text set:
 #
 #   unit, user, program, config   of Patroni; `program` is its patronictl
-#   primary                       HOST:PORT of the primary's PostgreSQL; empty if none ran, and `unknown` if it has no address
+#   primary                       HOST:PORT of the primary's PostgreSQL; empty if none ran, and `unknown` if its address is not known
 #   due                           until when the run needs the pause, in seconds since 1970; only a start at boot comes earlier
 #   mark, files                   the setting that marks the pause, and this script with its unit
 # shellcheck disable=SC2154,SC2086
@@ -16,8 +16,10 @@ for name in $(grep -aszo '^PATRONI_[A-Z0-9_]*' "$environ" | tr '\0' ' '); do
 done
 
 ctl() { runuser -u "$user" -- timeout 45 "$program" ${config:+-c "$config"} "$@"; }
+# Only a refusal shows that. A host that does not answer may be cut off, and take writes.
 is_down() {
-  [ "$primary" != unknown ] && { [ -z "$primary" ] || ! timeout 8 bash -c ': <"/dev/tcp/$0/$1"' "${primary%:*}" "${primary##*:}" 2>/dev/null; }
+  [ "$primary" != unknown ] || return 1
+  [ -z "$primary" ] || LC_ALL=C timeout 8 bash -c ': <"/dev/tcp/$0/$1"' "${primary%:*}" "${primary##*:}" 2>&1 | grep -q 'Connection refused'
 }
 # A key that is there for longer than its lease has been renewed.
 works() {

@@ -3,8 +3,8 @@
 //!
 //! In: hosts with Patroni. Out: what was restarted, and why.
 //!
-//! **Invariants:** PostgreSQL is never stopped. A Patroni restarts only while its cluster is paused, or has no settings in
-//! etcd yet. A pause by an operator is kept. Any other pause ends: here ([`pause`], `guard::watch`), in the next run, or by a timer
+//! **Invariants:** PostgreSQL is never stopped. The primary's Patroni restarts only while its cluster is paused, or has no
+//! settings in etcd yet. A pause by an operator is kept. Any other pause ends: here ([`pause`], `guard::watch`), in the next run, or by a timer
 //! on the hosts. Every wait has a deadline.
 //!
 //! Not here: the processes on hosts ([`host`]), Patroni's keys ([`keys`]), changes to configurations that Quorate did not
@@ -22,6 +22,7 @@ mod parameters;
 mod pause;
 mod restored;
 mod roll;
+mod rollback;
 mod stages;
 mod verify;
 
@@ -36,7 +37,7 @@ use quorate_looking::patroni::saved::Saved;
 use quorate_looking::session::{EtcdSession, PAUSE, message};
 use quorate_looking::{EtcdCall, clients};
 use quorate_planner::clients::endpoints::pair;
-use quorate_planner::clients::progress::{Progress, Verdict, next_restart};
+use quorate_planner::clients::progress::{Progress, Verdict, needs_pause, next_restart};
 use quorate_planner::clients::{Api, ClusterKeys, MemberKey, UnitState, auth, operations};
 use quorate_planner::command::{REFRESH, STATUS};
 use quorate_run::task::TaskFailure;
@@ -140,6 +141,14 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
     work.result(&state, &problems)
 }
 
+/// The words for `patronictl`. With Citus, this command does not take the group from the file; the prefix ends with it.
+fn switchover(primary: &quorate_planner::clients::Patroni) -> String {
+    match primary.prefix.trim_end_matches('/').rsplit_once('/') {
+        Some((_, group)) if primary.has_group => format!("switchover --force --group {}", shell(group)),
+        _ => "switchover --force".to_owned(),
+    }
+}
+
 /// The state of one call. Its methods get the instances of one PostgreSQL cluster, at least one.
 struct Work<'a> {
     guard: &'a Guard,
@@ -185,7 +194,10 @@ impl Work<'_> {
             match answer.map_err(|error| host::cannot_inspect(host, &error)) {
                 Ok(instances) => found.extend(instances),
                 Err(failure) if required => return Err(failure),
-                Err(failure) => self.warnings.push(message(&failure)),
+                Err(failure) => {
+                    self.warnings.push(message(&failure));
+                    found.extend(Instance::of_inventory(&self.context, host));
+                }
             }
         }
         Ok(found)
@@ -355,7 +367,7 @@ impl Work<'_> {
         }
         // its exit status does not show whether the switchover was done
         let printed =
-            primary.patronictl(&self.context, "switchover --force").await.unwrap_or_else(|it| it.to_string());
+            primary.patronictl(&self.context, &switchover(primary)).await.unwrap_or_else(|it| it.to_string());
         let began = Instant::now();
         while self.store.read(&primary.prefix).await?.leader.is_none_or(|it| it.name == primary.name) {
             if self.is_over(began, self.timeout) {
@@ -478,7 +490,10 @@ impl Work<'_> {
             if let Some((at, why)) = next_restart(&progress, &keys) {
                 let instance = watched[at];
                 instance.check_restart(&self.context).await?;
-                self.pause(instances).await?;
+                let is_orphaned = instances.iter().any(|it| it.primary && !it.runs());
+                if is_orphaned || needs_pause(&progress, at, &keys) {
+                    self.pause(instances).await?;
+                }
                 let keys = self.store.read(&instance.prefix).await?;
                 progress[at].observe(&keys);
                 if !progress[at].is_urgent(&keys) && instance.primary {
@@ -640,7 +655,27 @@ impl Work<'_> {
         join_all(instances.iter().map(|it| it.again(&self.context))).await.into_iter().collect()
     }
 
+    /// Prints a warning at once, and not with the result.
+    fn warn(&self, text: String) {
+        self.call.run.emit(quorate_report::Event::Warning(text));
+    }
+
     fn is_over(&self, began: Instant, limit: Duration) -> bool {
         began.elapsed() >= limit || self.call.run.is_interrupted()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_planner::clients::Patroni;
+
+    #[test]
+    fn switchover_names_the_group_of_citus() {
+        let words = |prefix: &str, has_group| {
+            switchover(&Patroni { prefix: prefix.to_owned(), has_group, ..Patroni::default() })
+        };
+        assert_eq!(words("/service/shop/0/", true), "switchover --force --group 0");
+        assert_eq!(words("/service/7/", false), "switchover --force");
     }
 }

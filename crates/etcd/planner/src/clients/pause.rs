@@ -47,12 +47,12 @@ pub fn need(stop: &Stop, keys: &ClusterKeys, leader: Option<&Patroni>, known: &K
     }
 }
 
-/// A PostgreSQL that is seen to run as a primary during a pause.
+/// A PostgreSQL that runs as a primary during a pause, or is not seen to be down.
 #[derive(Debug, Clone, Copy)]
 pub struct Primary<'a> {
     /// The name of its Patroni.
     pub name: &'a str,
-    /// For how long that had run when the keys were read; `None` if it does not run.
+    /// For how long that had run at least when the keys were read; `None` if it does not run.
     pub patroni_age: Option<Duration>,
     /// Another Patroni runs, or may run.
     pub has_rival: bool,

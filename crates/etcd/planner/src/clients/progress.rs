@@ -120,6 +120,15 @@ pub fn next_restart(all: &[Progress], keys: &ClusterKeys) -> Option<(usize, &'st
     due().min_by_key(|(at, _)| (all[*at].primary, is_busy(*at))).filter(|(at, _)| !is_busy(*at))
 }
 
+/// Whether the cluster is paused for the restart of the Patroni `at` this place. That of a replica cannot cost a primary that
+/// works the leader key, and a pause would only prevent a failover.
+pub fn needs_pause(all: &[Progress], at: usize, keys: &ClusterKeys) -> bool {
+    let is_at_risk = |it: &Progress| it.primary && matches!(it.verdict, Verdict::Broken(_));
+    all[at].primary
+        || keys.leader.as_ref().is_none_or(|key| key.name == all[at].name)
+        || all.iter().any(is_at_risk)
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::keys::LeaderKey;
@@ -162,6 +171,21 @@ mod tests {
         progress.restarted(&none);
         progress.observe(&none);
         assert_eq!(progress.verdict, Verdict::Undecided(NO_KEY));
+    }
+
+    #[test]
+    fn restart_of_a_replica_needs_a_pause_only_if_the_primary_is_in_trouble() {
+        let start = Instant::now();
+        let (fresh, overdue) = (keys(start, 5, (1, 4), (2, 4)), keys(start, 28, (1, 0), (2, 27)));
+        let without_leader = ClusterKeys { leader: None, ..fresh.clone() };
+
+        for (keys, expected) in
+            [(fresh, [true, false]), (overdue, [true, true]), (without_leader, [true, true])]
+        {
+            let mut all = both(Some("outdated"));
+            next(&mut all, &keys);
+            assert_eq!([0, 1].map(|at| needs_pause(&all, at, &keys)), expected);
+        }
     }
 
     #[test]

@@ -2,7 +2,8 @@
 //!
 //! In: the texts in the variables of the task, and the files on the hosts. Out: [`Change`]s, in their order.
 //!
-//! **Invariants.** No file in use is written. What does not work now is no way back, so it never keeps its cure out.
+//! **Invariants.** No file in use is written. What does not work now is no way back, so it never keeps its cure out. What an
+//! interrupted change has kept is dropped or tried before it is used.
 
 use super::Work;
 use super::files::{File, Text, Texts};
@@ -95,6 +96,14 @@ impl Change {
     }
 }
 
+/// A configuration of Patroni that names the kept version of the certificates among these files.
+fn with_kept(text: &str, files: &[File]) -> Text {
+    let paths = files.iter().filter(|it| it.is_tls()).map(|it| it.path());
+    paths.fold(Zeroizing::new(text.to_owned()), |text, path| {
+        Zeroizing::new(text.replace(path, &format!("{path}.former")))
+    })
+}
+
 impl Work<'_> {
     /// The changes of these hosts, replicas first. The role may simply write all other files.
     pub(super) async fn find_changes(
@@ -145,9 +154,10 @@ impl Work<'_> {
         let is_vip_started = vip_manager.is_some_and(|it| it.activity != Activity::Stopped);
         change.was_stopped =
             program == Program::Patroni && !(machine.runs_patroni() && machine.runs_postgres());
+        let mut kept = Box::pin(self.left_over(program, host)).await.map_err(TaskFailure::action)?;
         for &file in program.files() {
             let Some(wanted) = self.wanted(file, host)? else { continue };
-            self.add_file(&mut change, file, wanted, is_vip_started).await?;
+            self.add_file(&mut change, file, wanted, kept.remove(&file), is_vip_started).await?;
         }
 
         change.restarts_vip = match program {
@@ -159,6 +169,12 @@ impl Work<'_> {
             }
         };
         if change.was_stopped && !self.may_start(machine, &change) {
+            if flag(self.call.scope, "pg_launches") && machine.has_data() && !change.wanted.is_empty() {
+                self.warn(format!(
+                    "the new files of Patroni on {host} have no rollback, since it has failed with the present ones, or \
+                     these are for another instance"
+                ));
+            }
             return Ok(Change::default());
         }
         Ok(change)
@@ -170,11 +186,12 @@ impl Work<'_> {
         change: &mut Change,
         file: File,
         wanted: Text,
+        kept: Option<Text>,
         is_vip_started: bool,
     ) -> Result<(), TaskFailure> {
         let host = &change.host;
-        let present = self.read(host, file.path()).await?.unwrap_or_default();
-        let kept = self.read(host, &format!("{}.former", file.path())).await?;
+        let present =
+            self.read_file(host, file.path()).await.map_err(TaskFailure::action)?.unwrap_or_default();
         let former = kept.as_ref().unwrap_or(&present);
         change.left_over.extend(kept.as_ref().map(|_| file));
 
@@ -250,11 +267,38 @@ impl Work<'_> {
         Ok(Some(text))
     }
 
-    /// A file of a host; `None` if it does not exist.
-    async fn read(&self, host: &str, path: &str) -> Result<Option<Text>, TaskFailure> {
-        let printed = self.run(host, r#"[ ! -e "$1" ] || { cat "$1" && echo '#'; }"#, &[path], "").await;
-        let printed = Zeroizing::new(printed.map_err(TaskFailure::action)?);
-        Ok(printed.strip_suffix('#').map(|text| Zeroizing::new(text.to_owned())))
+    /// The rollback that an interrupted change has left on a host. What is no longer valid is dropped.
+    async fn left_over(&self, program: Program, host: &str) -> Result<Texts, String> {
+        let (mut valid, mut outdated) = (Texts::new(), Vec::new());
+        for &file in program.files() {
+            let Some(kept) = self.kept(host, file.path()).await? else { continue };
+            let present = self.read_file(host, file.path()).await?.unwrap_or_default();
+            match kept.rollback(file, &present) {
+                Some(former) => drop(valid.insert(file, former)),
+                None => outdated.push(file),
+            }
+        }
+
+        // A key, its certificate and the CA work only together, and only as long as etcd accepts them.
+        let certificates: Vec<File> = valid.keys().copied().filter(|it| it.is_tls()).collect();
+        if !certificates.is_empty()
+            && (outdated.iter().any(|it| it.is_tls()) || self.are_retired(host, &certificates).await)
+        {
+            valid.retain(|file, _| !file.is_tls());
+            outdated.extend(certificates);
+        }
+
+        if !outdated.is_empty() && !self.call.check {
+            self.drop_rollback(host, &outdated.into_iter().map(File::path).collect::<Vec<_>>()).await?;
+        }
+        Ok(valid)
+    }
+
+    /// Whether Patroni can read its keys with the present version of these files, and not with the kept one.
+    async fn are_retired(&self, host: &str, files: &[File]) -> bool {
+        let Ok(instance) = self.instance(host).await else { return false };
+        let works = async |text: &str| instance.try_config(&self.context, text, false).await.is_ok();
+        !self.call.check && !works(&with_kept(&instance.text, files)).await && works(&instance.text).await
     }
 
     /// The Patroni that `pgsql.yml` has set up on a host.
@@ -279,10 +323,18 @@ impl Work<'_> {
             }
             let Ok(instance) = self.instance(&change.host).await else { return false };
             let former = change.connection.as_ref().map_or(&instance.text, |it| &it.former);
-            let is_tried = change.left_over.iter().any(|it| it.is_tls());
-            is_tried || instance.try_config(&self.context, former, false).await.is_ok()
+            instance.try_config(&self.context, &with_kept(former, &change.left_over), false).await.is_ok()
         };
-        let works = join_all(changes.iter().map(has_way_back)).await.into_iter().all(|it| it);
+        let tried = join_all(changes.iter().map(has_way_back)).await;
+        let without = changes.iter().zip(tried).find(|(_, works)| !works);
+        if let Some((change, _)) = without {
+            self.warn(format!(
+                "Patroni's new certificates and settings for etcd have no rollback, since `patronictl list` fails on {} \
+                 with the former ones",
+                change.host
+            ));
+        }
+        let works = without.is_none();
 
         // password.yml and lost_login.yml have the steps for these two
         let needs_role = |change: &Change| {

@@ -6,11 +6,11 @@ use super::Work;
 use quorate_etcd::{IdleConnection, MemberCondition};
 use quorate_guard::watch::Pause;
 use quorate_looking::patroni::host::Instance;
-use quorate_looking::patroni::pause::{holder, remove_timers, set_timers};
+use quorate_looking::patroni::pause::{Holder, holder, remove_timers, set_timers, unseen};
 use quorate_looking::session::{PAUSE, message};
 use quorate_planner::clients::pause::{Need, Stop, need};
 use quorate_planner::clients::progress::{Progress, Verdict};
-use quorate_planner::clients::{ClusterKeys, PauseOwner, operations};
+use quorate_planner::clients::{ClusterKeys, PauseOwner, UnitState, operations};
 use quorate_planner::command::REFRESH;
 use quorate_run::task::TaskFailure;
 use std::time::{Duration, Instant};
@@ -30,7 +30,8 @@ impl Work<'_> {
     ) -> Result<(), TaskFailure> {
         let held = async {
             let waits = member.is_some() && !self.call.check;
-            if waits {
+            // a pause would keep a primary that has just died from being replaced
+            if waits || !self.call.check && instances.iter().any(|it| it.state == UnitState::Unreachable) {
                 self.wait_for_failover(instances, true).await?;
             }
             self.pause_and_wait(instances, member).await?;
@@ -170,9 +171,11 @@ impl Work<'_> {
     ) -> Result<(), TaskFailure> {
         let after = if process.is_some() { self.resume_after.min(STOP_TIME) } else { self.resume_after };
         let prefix = &instances[0].prefix;
-        if self.store.read(prefix).await?.pause() == Some(PauseOwner::Operator) {
+        let keys = self.store.read(prefix).await?;
+        if keys.pause() == Some(PauseOwner::Operator) {
             return Ok(());
         }
+        let instances = &self.with_unseen_primaries(instances, &keys);
         if self.armed.is_none_or(|at| at.elapsed() > after / 4) {
             set_timers(&self.context, instances, instances, after).await;
             self.armed = Some(Instant::now());
@@ -181,9 +184,10 @@ impl Work<'_> {
         let pause = Pause {
             context: self.context.clone(),
             reach: self.store.session.reach.clone(),
-            instances: instances.to_vec(),
+            instances: instances.clone(),
             member: member.map(str::to_owned),
             after,
+            has_asked: false.into(),
         };
         self.guard.postgres.watch(pause, process);
         Ok(())
@@ -230,11 +234,12 @@ impl Work<'_> {
             keys = self.store.read(prefix).await?;
         }
         let (resumes, is_marked) = (is_ours(&keys, instances), keys.settings.is_some_and(|it| it.is_marked));
+        let all = self.with_unseen_primaries(instances, &keys);
         if resumes
             && !self.call.check
-            && let Some(host) = Box::pin(self.primary_without_lock(instances)).await?
+            && let Some(holder) = Box::pin(self.primary_without_lock(&all)).await?
         {
-            self.keep_pause(instances, &host).await;
+            self.keep_pause(&all, &holder).await;
             return Ok(());
         }
 
@@ -254,32 +259,59 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// The host whose primary keeps the pause from ending. A Patroni that runs gets two cycles to show that it works, also
+    /// These instances, in which each one that was not read counts as a primary if it may be one.
+    fn with_unseen_primaries(&self, instances: &[Instance], keys: &ClusterKeys) -> Vec<Instance> {
+        let mut all = instances.to_vec();
+        let is_paused = is_ours(keys, instances);
+        let known = self.guard.postgres.primaries(self.store.session.cluster.name(), &instances[0].prefix);
+
+        // The leader key of another run's pause may have expired, and then any of them may have had it.
+        let is_lost =
+            is_paused && known.is_none() && keys.leader.is_none() && !all.iter().any(|it| it.primary);
+        for it in all.iter_mut().filter(|it| it.state == UnitState::Unreachable) {
+            it.facts.primary = is_lost || keys.leader.as_ref().is_some_and(|key| key.name == it.name);
+        }
+
+        for mut before in known.filter(|_| is_paused).unwrap_or_default() {
+            all.retain(|it| it.name != before.name || it.state != UnitState::Unreachable);
+            if !all.iter().any(|it| it.name == before.name) {
+                before.facts.state = UnitState::Unreachable;
+                all.push(before);
+            }
+        }
+        all
+    }
+
+    /// The primary that keeps the pause from ending. A Patroni that runs gets two cycles to show that it works, also
     /// after an interruption.
-    async fn primary_without_lock(&mut self, instances: &[Instance]) -> Result<Option<String>, TaskFailure> {
+    async fn primary_without_lock(&mut self, instances: &[Instance]) -> Result<Option<Holder>, TaskFailure> {
         let began = Instant::now();
         loop {
             let read = Instant::now();
             let keys = self.store.read(&instances[0].prefix).await?;
-            match holder(&self.context, instances, &keys, read).await {
-                Some(it) if it.runs() && began.elapsed() < 2 * keys.loop_wait() + START => {
+            match holder(&self.context, instances, &keys, (began, read)).await {
+                Some(it) if it.may_work && read - began < 2 * keys.loop_wait() + START => {
                     tokio::time::sleep(PAUSE).await;
                 }
-                found => return Ok(found.map(|it| it.host.clone())),
+                found => return Ok(found),
             }
         }
     }
 
     /// Without the pause, a replica would be promoted beside that primary. The hosts end it once that is over.
-    async fn keep_pause(&mut self, instances: &[Instance], host: &str) {
-        let prefix = &instances[0].prefix;
+    async fn keep_pause(&mut self, instances: &[Instance], holder: &Holder) {
+        let (prefix, host) = (&instances[0].prefix, &holder.host);
         self.guard.postgres.forget(self.store.session.cluster.name(), prefix);
         set_timers(&self.context, instances, instances, self.resume_after.min(STOP_TIME)).await;
-        self.warnings.push(format!(
-            "PostgreSQL cluster {prefix} stays paused, and has no failover: its primary runs on {host} without a Patroni that \
-             works, so a promotion would make two primaries. Its hosts end the pause once that Patroni works, or its \
-             PostgreSQL is stopped. {REFRESH} does so, too"
-        ));
+        let why = if holder.is_seen {
+            format!(
+                "its primary runs on {host} without a Patroni that works, so a promotion would make two primaries. Its hosts end \
+                 the pause once that Patroni works, or its PostgreSQL is stopped. {REFRESH} does so, too"
+            )
+        } else {
+            unseen(host)
+        };
+        self.warnings.push(format!("PostgreSQL cluster {prefix} stays paused, and has no failover: {why}"));
     }
 }
 

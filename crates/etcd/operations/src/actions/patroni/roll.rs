@@ -4,8 +4,8 @@
 //! In: the [`Change`] of each host. Out: all hosts have it, and what worked before still works; or all have their former
 //! files again.
 //!
-//! **Invariants.** PostgreSQL is never restarted. Until all hosts are verified, each keeps its former files as
-//! `FILE.former`, from which the next run continues if this one is killed.
+//! **Invariants.** PostgreSQL is never restarted. Until all hosts are verified, each keeps its former files
+//! ([`rollback`](super::rollback)), from which the next run continues if this one is killed.
 //!
 //! Not here: which files have a way back ([`change`](super::change)). The roles write the others afterwards.
 
@@ -27,14 +27,6 @@ use std::time::{Duration, Instant};
 
 /// The time in which a restarted vip-manager has to work. Clients are without their address meanwhile.
 const VIP_LIMIT: Duration = Duration::from_secs(20);
-
-/// Replaces the file `$1` by the input. The first version since the last verification is kept. Only root may read a file of
-/// vip-manager that has a password.
-const WRITE: &str = r#"set -e; [ -e "$1" ] || (umask 022; install -D -m 640 -g postgres /dev/null "$1")
-umask 077; cat >"$1.next"
-[ -e "$1.former" ] || ln "$1" "$1.former"
-chown --reference="$1" "$1.next"; grep -q '^etcd-password:' "$1.next" || chmod --reference="$1" "$1.next"
-sync "$1.next"; mv -T "$1.next" "$1""#;
 
 /// Which version of its files a host gets.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,10 +98,15 @@ impl Work<'_> {
         // in a plan, the role's next task shows the differences
         let mut result = dict! {"changed" => true, "written" => Value::list(written)};
         if !self.warnings.is_empty() {
-            result.insert("warnings", self.warnings.iter().map(Value::from).collect::<Value>());
+            result.insert("warnings", self.warnings.drain(..).map(Value::from).collect::<Value>());
         }
         if !self.call.check {
-            Box::pin(self.carry_out(&roll, &changes)).await?;
+            let outcome = Box::pin(self.carry_out(&roll, &changes)).await;
+            // also if it has failed, since a pause may stay
+            for warning in std::mem::take(&mut self.warnings) {
+                self.warn(warning);
+            }
+            outcome?;
             if self.call.diff {
                 result.insert("diff", Value::list(differences));
             }
@@ -342,7 +339,7 @@ impl Work<'_> {
         let (mut instances, mut outdated) = (Vec::new(), Vec::new());
         for (connection, earlier) in connections.zip(before) {
             let text = if version == Version::Wanted { &connection.wanted } else { &connection.former };
-            self.run(&earlier.host, WRITE, &[File::Patroni.path()], text).await?;
+            self.replace_file(&earlier.host, File::Patroni.path(), text).await?;
 
             let mut now = self.instance(&earlier.host).await.map_err(|it| message(&it))?;
             let has_exited = !now.runs();
@@ -406,7 +403,7 @@ impl Work<'_> {
 
     async fn write(&self, host: &str, texts: &Texts) -> Result<(), String> {
         for (file, text) in texts {
-            self.run(host, WRITE, &[file.path()], text).await?;
+            self.replace_file(host, file.path(), text).await?;
         }
         Ok(())
     }
@@ -414,7 +411,7 @@ impl Work<'_> {
     async fn forget(&self, change: &Change) -> Result<(), String> {
         let files = change.steps().into_iter().map(|(file, ..)| file).chain(change.left_over.iter().copied());
         let paths: Vec<&str> = files.map(File::path).collect();
-        self.run(&change.host, r#"for file; do rm -f "$file.former"; done"#, &paths, "").await.map(drop)
+        self.drop_rollback(&change.host, &paths).await
     }
 
     pub(super) async fn run(
