@@ -12,9 +12,20 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
+use std::sync::OnceLock;
 
 /// The exit status of rclone for a missing folder or bucket.
 const NOT_FOUND: Option<i32> = Some(3);
+/// The variable with the region of rclone's remote.
+const REGION: &str = "RCLONE_CONFIG_QUORATE_REGION";
+/// What rclone prints if a request has gone to another region than the bucket's.
+const WRONG_REGION: [&str; 5] = [
+    "ode: 301",
+    "PermanentRedirect",
+    "BucketRegionError",
+    "AuthorizationHeaderMalformed",
+    "Failed to update region",
+];
 /// What messages call the host of a member.
 const MEMBER: &str = "this host";
 
@@ -46,6 +57,8 @@ pub struct Location {
     environment: Vec<(String, String)>,
     /// What messages call the machine on which this runs.
     machine: &'static str,
+    /// The region that the storage has named for the bucket, once it has turned a request away.
+    region: OnceLock<Option<String>>,
 }
 
 #[derive(Clone, Copy)]
@@ -69,7 +82,7 @@ impl Location {
 
     /// Takes an absolute path, `HOST:FOLDER` or `s3://BUCKET/FOLDER`. `environment` is for rsync and rclone.
     pub fn new(text: &str, s3: &S3Settings, mut environment: Vec<(String, String)>) -> Self {
-        let machine = "the controller";
+        let (machine, region) = ("the controller", OnceLock::new());
         let Some(path) = text.strip_prefix("s3://") else {
             let kind = if text.split('/').next().is_some_and(|host| host.contains(':')) {
                 Kind::Rsync
@@ -80,7 +93,14 @@ impl Location {
                 environment
                     .insert(0, ("RSYNC_RSH".into(), "ssh -o BatchMode=yes -o ConnectTimeout=30".into()));
             }
-            return Self { text: text.to_owned(), kind, folder: text.to_owned(), environment, machine };
+            return Self {
+                text: text.to_owned(),
+                kind,
+                folder: text.to_owned(),
+                environment,
+                machine,
+                region,
+            };
         };
         let settings = [
             ("TYPE", "s3"),
@@ -113,6 +133,7 @@ impl Location {
             folder: format!("quorate:{}", path.trim_end_matches('/')),
             environment,
             machine,
+            region,
         }
     }
 
@@ -295,7 +316,26 @@ impl Location {
         format!("{}{slash}{name}", self.folder)
     }
 
+    /// rclone finds the region of a bucket only with the permission `s3:GetBucketLocation`. But S3 names it in a header of each
+    /// answer, so a command that has failed for lack of it is run again with it.
     fn output(&self, words: &[impl AsRef<OsStr>]) -> io::Result<Output> {
+        let output = self.run(words)?;
+        let lacks_region =
+            self.region.get().is_none() && self.environment.iter().all(|(name, _)| name != REGION);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        if output.status.success() || !lacks_region || !WRONG_REGION.iter().any(|text| errors.contains(text))
+        {
+            return Ok(output);
+        }
+        let dump = self.run(&["lsf", "--dump=headers", "--max-depth=1", &self.path("")])?.stderr;
+        let named = String::from_utf8_lossy(&dump)
+            .to_lowercase()
+            .lines()
+            .find_map(|line| Some(line.strip_prefix("x-amz-bucket-region:")?.trim().to_owned()));
+        if self.region.get_or_init(|| named).is_some() { self.run(words) } else { Ok(output) }
+    }
+
+    fn run(&self, words: &[impl AsRef<OsStr>]) -> io::Result<Output> {
         let (program, options): (_, &[&str]) = match self.kind {
             Kind::S3 => (
                 "rclone",
@@ -311,6 +351,7 @@ impl Location {
         };
         let mut command = Command::new(program);
         command.args(options).args(words).envs(self.environment.iter().cloned()).stdin(Stdio::null());
+        command.envs(self.region.get().into_iter().flatten().map(|region| (REGION, region)));
         command.output().map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => io::Error::other(format!(
                 "{program} is not installed on {}: install its package, as with `apt install {program}`",
@@ -352,6 +393,13 @@ impl Location {
         let has = |texts: &[&str]| texts.iter().any(|text| errors.contains(text));
         let help = if has(&["NoSuchBucket"]) || output.status.code() == NOT_FOUND {
             format!("Create the bucket {bucket}, or correct etcd_backup_copy")
+        } else if has(&WRONG_REGION) {
+            format!("Set etcd_backup_s3_region to the region of the bucket {bucket}")
+        } else if has(&["RequestTimeTooSkewed"]) {
+            format!("Correct the clock of {}, or that of the storage", self.machine)
+        } else if has(&["corrupted on transfer", "Etag differ"]) {
+            "If the bucket encrypts with KMS, add `server_side_encryption: aws:kms` to etcd_backup_s3_options"
+                .into()
         } else if has(&["ode: 401", "ode: 403", "redentials"]) {
             format!(
                 "Check that the bucket {bucket} exists, and that etcd_backup_s3_access_key and \
@@ -378,4 +426,47 @@ pub fn last_message(errors: &str) -> String {
         .find_map(|mark| message.rsplit_once(mark));
     let why = why.map_or(message.as_str(), |(_, why)| why);
     why.split(", request id:").next().unwrap_or(why).trim_end_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt as _;
+
+    /// Lists a bucket with a shell script in place of rclone.
+    fn list(script: &str, region: &str) -> Result<Vec<String>, String> {
+        let folder = tempfile::tempdir().unwrap();
+        let program = folder.path().join("rclone");
+        std::fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
+        std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
+        let settings = S3Settings { region: region.into(), ..S3Settings::default() };
+        let location =
+            Location::new("s3://b/f", &settings, vec![("PATH".into(), folder.path().display().to_string())]);
+        location.list().map(|files| files.into_keys().collect()).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn region_is_that_which_the_storage_names_unless_one_is_set() {
+        let script = r#"[ "$RCLONE_CONFIG_QUORATE_REGION" != eu-west-1 ] || { echo 1 file; exit; }
+            case "$*" in *--dump=headers*) printf 'X-Amz-Bucket-Region: eu-west-1\r\n' >&2; esac
+            echo 'Failed to update region for bucket: StatusCode: 403, api error AccessDenied' >&2; exit 1"#;
+        assert_eq!(list(script, "").unwrap(), ["file"]);
+        assert!(
+            list(script, "us-west-2")
+                .unwrap_err()
+                .ends_with("Set etcd_backup_s3_region to the region of the bucket b")
+        );
+    }
+
+    #[test]
+    fn advice_names_the_cause() {
+        for (error, advice) in [
+            ("StatusCode: 403, api error RequestTimeTooSkewed", "Correct the clock of the controller"),
+            ("corrupted on transfer: md5 hashes differ", "server_side_encryption: aws:kms"),
+            ("StatusCode: 403, api error AccessDenied", "etcd_backup_s3_access_key"),
+        ] {
+            let message = list(&format!("echo {error} >&2; exit 1"), "").unwrap_err();
+            assert!(message.contains(advice), "{message}");
+        }
+    }
 }
