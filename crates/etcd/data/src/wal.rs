@@ -67,13 +67,20 @@ pub fn history_bytes(directory: &Path, snapshots: &Path, started: Option<i64>) -
         let (first, second) = path.file_stem()?.to_str()?.split_once('-')?;
         u64::from_str_radix(first, 16).ok().zip(u64::from_str_radix(second, 16).ok())
     };
-    let cuts_log = |file: std::fs::DirEntry| {
+    let cuts_log = |file: &Path, index: u64| {
         let is_earlier = |started| file.metadata().is_ok_and(|it| it.mtime() < started);
-        file.path().extension().is_some_and(|end| end == "snap")
-            && (numbers(&file.path()).is_some_and(|(_, index)| index > KEPT_ENTRIES)
-                || started.is_none_or(is_earlier))
+        index > KEPT_ENTRIES || started.is_none_or(is_earlier)
     };
-    let is_cut = std::fs::read_dir(snapshots).into_iter().flatten().flatten().any(cuts_log);
+    let mut files = std::fs::read_dir(snapshots).into_iter().flatten().flatten().map(|it| it.path());
+    let is_snap = |file: &Path| file.extension().is_some_and(|end| end == "snap");
+    // 3.8 writes no `.snap` file, also while its cluster still has the release 3.7
+    let is_recorded = || {
+        let mut files = segments(directory).unwrap_or_default().into_iter().rev();
+        history::cluster_release(&snapshots.join("db")) >= Some(7)
+            && files.any(|file| last_snapshot(&file).is_some_and(|index| cuts_log(&file, index)))
+    };
+    let is_cut = files.any(|file| is_snap(&file) && cuts_log(&file, numbers(&file).map_or(0, |it| it.1)))
+        || is_recorded();
     let Some(last) = segments(directory).ok().and_then(|mut all| all.pop()).filter(|_| !is_cut) else {
         return 0;
     };
@@ -86,6 +93,17 @@ pub fn history_bytes(directory: &Path, snapshots: &Path, started: Option<i64>) -
         bytes = bytes.saturating_add(record.data.len() as u64);
     }
     bytes
+}
+
+/// The index of the last snapshot that a segment records. Each log begins with one at 0, which is none.
+fn last_snapshot(segment: &Path) -> Option<u64> {
+    let (mut records, mut last) = (Records::new(BufReader::new(File::open(segment).ok()?)), None);
+    while let Some(record) = records.next() {
+        if record.kind == SNAPSHOT {
+            last = number(&fields(record.data), 1);
+        }
+    }
+    last.filter(|index| *index > 0)
 }
 
 /// The files of a log, in order. A name consists of the segment's number and the index of its first entry, both with a
@@ -628,5 +646,20 @@ mod tests {
         // The check value of CRC-32C for "123456789", in one piece and in two.
         assert_eq!(extend_checksum(0, b"123456789"), 0xe306_9283);
         assert_eq!(extend_checksum(extend_checksum(0, b"1234"), b"56789"), 0xe306_9283);
+    }
+
+    #[test]
+    fn snapshot_without_a_file_cuts_the_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let (folder, store) = (folder.path(), folder.path().join("db"));
+        std::fs::write(&store, crate::bolt::fixture::database("cluster", &[], 0)).unwrap();
+        let store = File::options().read(true).write(true).open(store).unwrap();
+        crate::bolt::put(&store, "cluster", &[(b"clusterVersion", b"3.8.0")]).unwrap();
+        let is_whole = |index: u64| {
+            let log = segment(&[(SNAPSHOT, &[(1, 0)]), (ENTRY, &[(3, 1)]), (SNAPSHOT, &[(1, index)])]);
+            std::fs::write(folder.join("0000000000000000-0000000000000000.wal"), log).unwrap();
+            history_bytes(folder, folder, Some(0)) > 0
+        };
+        assert_eq!([0, 3, 10_001].map(is_whole), [true, true, false]);
     }
 }

@@ -254,7 +254,9 @@ impl<'a> ControlPlane<'a> {
             }
         }
         let url = format!("{}/readyz", own_url(&self.argv));
-        let curl = ["curl", "-gks", "-m", "5", "-o", "/dev/null", "-w", "%{http_code}", &url];
+        // the server is on this host, and curl would obey https_proxy even for 127.0.0.1
+        let curl =
+            ["curl", "--noproxy", "*", "-gks", "-m", "5", "-o", "/dev/null", "-w", "%{http_code}", &url];
         let code = self.ctx.which("curl").map(|_| self.output(&curl)).transpose()?;
         match code.as_deref() {
             // unlike curl, kubectl verifies the certificate of the server, and shows its own
