@@ -320,6 +320,32 @@ fn command_that_outlives_the_controller_is_not_started_again() {
 }
 
 #[test]
+fn host_that_is_lost_before_it_reports_its_results_is_not_taken_for_one_without() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = dir.path();
+    stage(at);
+    let tasks = "{shell: 'echo paid >>{{ playbook_dir }}/log', no_log: true}, {shell: 'test -e {{ playbook_dir }}/go'}";
+    std::fs::write(at.join("p.yml"), format!("[{{hosts: all, gather_facts: false, tasks: [{tasks}]}}]"))
+        .unwrap();
+    let path = engine(at);
+    let run = |args: &[&str]| quorate(at, args).env("PATH", &path).output().unwrap();
+    assert_eq!(run(&["play", "p.yml", "-i", "a,", "-c", "docker"]).status.code(), Some(2));
+
+    // the input of the helper ends with the question for its results
+    let whole = std::fs::read_to_string(at.join("docker")).unwrap();
+    let cut = "exec \"$@\" < <(perl -e 'syswrite STDOUT, $_ while sysread(STDIN, $_, 65536) && !/seals.{0,20}[0-9a-f]{64}/s')";
+    std::fs::write(at.join("docker"), whole.replace("/bin/sh", "/bin/bash").replace("exec \"$@\"", cut))
+        .unwrap();
+    std::fs::write(at.join("go"), "").unwrap();
+    let lost = printed(&run(&["play", "--resume", "last"]));
+    assert!(lost.contains("the host has not reported its results") && lost.contains("try again"), "{lost}");
+
+    std::fs::write(at.join("docker"), whole).unwrap();
+    let ended = run(&["play", "--resume", "last"]);
+    assert_eq!((log(at), ended.status.code()), (vec!["paid".to_owned()], Some(0)), "{}", printed(&ended));
+}
+
+#[test]
 fn delegated_facts_stay_with_their_host() {
     const DELEGATES: &str = r"
 - hosts: all

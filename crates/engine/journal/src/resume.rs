@@ -6,7 +6,7 @@
 //! Not here: whether such a task runs again (`quorate_run::actions`).
 
 use crate::{RecordedResult, RecordedRun, ResultKey, find};
-use quorate_connect::{JobError, Link};
+use quorate_connect::Link;
 use quorate_protocol::result_store::{BEGUN, JobNames};
 use quorate_report::Status;
 use quorate_report::outcome::{PlayEffect, TaskResult};
@@ -30,11 +30,11 @@ pub enum EarlierJob {
     WithoutResult,
     /// The command still runs.
     Running,
-    /// The host has not reported in time what has become of the command.
+    /// The host has not reported what has become of the command.
     Unknown,
 }
 
-/// The records that a helper has stored, by name. `None` if it has not reported them in time.
+/// The records that a helper has stored, by name. `None` if it has not reported them.
 type HelperResults = Arc<tokio::sync::OnceCell<Option<Mutex<HashMap<String, Dict>>>>>;
 
 /// The results that a resumed run replays from earlier runs.
@@ -181,17 +181,13 @@ impl Resume {
     }
 }
 
-/// Requests the records that a helper has stored for these runs: the last one of each name. `None` if it does not answer in time.
+/// Requests the records that a helper has stored for these runs: the last one of each name. `None` if it does not answer in time,
+/// or the connection is lost.
 async fn request_results(link: &Link, seals: &[[u8; 32]]) -> Option<HashMap<String, Dict>> {
     let seals = seals.iter().map(|seal| Value::from(quorate_protocol::hex(seal))).collect::<Vec<_>>();
     let args = quorate_value::dict! {"seals" => Value::list(seals)};
     let job = quorate_protocol::Job { module: "_kept".into(), args, ..Default::default() };
-    let answer = match link.run(job, Vec::new(), Some(KEPT_RESULTS_TIMEOUT)).await {
-        Ok(answer) => answer,
-        // no job runs over this link any more
-        Err(JobError::Lost(_)) => return Some(HashMap::new()),
-        Err(JobError::TimedOut(_)) => return None,
-    };
+    let answer = link.run(job, Vec::new(), Some(KEPT_RESULTS_TIMEOUT)).await.ok()?;
     let entry = |entry: &Value| {
         let entry = entry.as_dict()?;
         Some((entry.get("name")?.as_str()?.to_owned(), entry.get("result")?.as_dict()?.clone()))
