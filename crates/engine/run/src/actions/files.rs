@@ -393,13 +393,17 @@ fn add_tree(
 
 pub(super) async fn template(call: &ActionCall<'_>) -> ActionResult {
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(TaskFailure::action("src and dest are required"));
+        return Err(TaskFailure::raised(call.step, "src and dest are required"));
     };
     if let Some(state) = call.args.get("state").filter(|v| !v.is_null()) {
-        return Err(TaskFailure::action(format!(
-            "'state' cannot be specified on a template, got: {}",
-            str_of(state)
-        )));
+        return Err(TaskFailure::raised(
+            call.step,
+            format!("'state' cannot be specified on a template, got: {}", str_of(state)),
+        ));
+    }
+    let is_newline = |text: &str| ["\n", "\r", "\r\n", "\\n", "\\r", "\\r\\n"].contains(&text);
+    if text(call, "newline_sequence").is_some_and(|it| !is_newline(&it)) {
+        return Err(TaskFailure::raised(call.step, r"newline_sequence needs to be one of: \n, \r or \r\n"));
     }
     let path = render::find_file(call.scope, "templates", &src)
         .map_err(|searched| cannot_find(call, &src, &searched))?;
@@ -473,7 +477,7 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
         return Ok((dict! {"changed" => false, "skipped" => true, "msg" => why}, Vec::new()));
     }
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(TaskFailure::action("src and dest are required"));
+        return Err(TaskFailure::raised(call.step, "src and dest are required"));
     };
     if call.args.get("remote_src").and_then(Value::to_bool_loose).unwrap_or(true) {
         let result = remote::module(call, "ansible.builtin.assemble", call.args.clone(), Vec::new()).await?;
@@ -482,7 +486,7 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
     let dir = render::find_file(call.scope, "files", &src)
         .map_err(|searched| cannot_find(call, &src, &searched))?;
     if !dir.is_dir() {
-        return Err(TaskFailure::action(format!("Source ({src}) is not a directory")));
+        return Err(TaskFailure::raised(call.step, format!("Source ({src}) is not a directory")));
     }
     // as in ansible-core, on the controller a newline follows even a delimiter that ends with one
     let delimiter = text(call, "delimiter").map(|it| unescape(&it) + "\n");
@@ -507,7 +511,7 @@ pub(super) async fn assemble(call: &ActionCall<'_>) -> ActionResult {
 
 pub(super) async fn unarchive(call: &ActionCall<'_>) -> ActionResult {
     let (Some(src), Some(_)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(TaskFailure::action("src (or content) and dest are required"));
+        return Err(TaskFailure::raised(call.step, "src (or content) and dest are required"));
     };
     let mut args = call.args.clone();
     args.remove("decrypt");
@@ -528,6 +532,12 @@ pub(super) async fn unarchive(call: &ActionCall<'_>) -> ActionResult {
     let mut result =
         remote::module(call, "ansible.builtin.unarchive", args, vec![Blob { hash, source }]).await?;
     clean_invocation(&mut result);
+    // ansible-core checks that before it calls the module
+    if let Some(message) =
+        result.get("msg").map(str_of).filter(|it| it.ends_with("' must be an existing dir"))
+    {
+        return Err(TaskFailure::raised(call.step, message));
+    }
     Ok((result, Vec::new()))
 }
 
@@ -643,11 +653,11 @@ pub async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     for (name, word) in [("src", "source"), ("dest", "dest")] {
         if call.args.get(name).is_some_and(|value| matches!(value, Value::List(_) | Value::Dict(_))) {
             let message = format!("Invalid type supplied for {word} option, it must be a string");
-            return Err(TaskFailure::action(message));
+            return Err(TaskFailure::raised(call.step, message));
         }
     }
     let (Some(source), Some(dest)) = (text(call, "src"), text(call, "dest")) else {
-        return Err(TaskFailure::action("src and dest are required"));
+        return Err(TaskFailure::raised(call.step, "src and dest are required"));
     };
     if call.check {
         return Ok((
@@ -689,15 +699,18 @@ pub async fn fetch(call: &ActionCall<'_>) -> ActionResult {
     let base = if dest.ends_with('/') { format!("{}/", base.display()) } else { base.display().to_string() };
     let path: PathBuf = fetch_path(&base, call.host, &source, flat).components().collect();
     if path.is_dir() {
-        return Err(TaskFailure::action(if dest.ends_with('/') || !flat {
-            format!(
-                "calculated dest '{}' is an existing directory, use another path that does not point to an existing directory",
-                path.display()
-            )
-        } else {
-            "dest is an existing directory, use a trailing slash if you want to fetch src into that directory"
+        return Err(TaskFailure::raised(
+            call.step,
+            if dest.ends_with('/') || !flat {
+                format!(
+                    "calculated dest '{}' is an existing directory, use another path that does not point to an existing directory",
+                    path.display()
+                )
+            } else {
+                "dest is an existing directory, use a trailing slash if you want to fetch src into that directory"
                 .to_owned()
-        }));
+            },
+        ));
     }
     let remote_sum = stat.get("checksum").map(str_of).unwrap_or_default();
     let local_sum = if path.is_file() { sha1_of(&path).unwrap_or_default() } else { String::new() };

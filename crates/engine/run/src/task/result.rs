@@ -63,6 +63,13 @@ impl TaskFailure {
         self
     }
 
+    /// A failure that an action of ansible-core raises: `Task failed: …`, with only the message in the result.
+    pub fn raised(step: &Step, message: impl Into<String>) -> Self {
+        let message = message.into();
+        let links = vec![(format!("Task failed: {message}"), step.task.span)];
+        TaskFailure { is_raised: true, links, ..Self::action(message) }
+    }
+
     /// A failure reported by an action: `Action failed: …`.
     pub fn action(message: impl Into<String>) -> Self {
         let message = message.into();
