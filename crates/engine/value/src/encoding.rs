@@ -8,6 +8,8 @@ pub use codec::{Codec, CodecError};
 
 use std::borrow::Cow;
 
+const MARK: &str = "\u{feff}";
+
 /// The content of a user's file in UTF-8, without a byte-order mark. Bytes that are not UTF-8 stay in it: the reader
 /// keeps them ([`crate::raw`]), or reports their position.
 ///
@@ -24,10 +26,20 @@ pub fn to_utf8(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotText> {
         return Err(NotText::InvalidUtf16 { line });
     }
     Ok(match text {
-        _ if is_malformed => Cow::Borrowed(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)),
+        _ if is_malformed => Cow::Borrowed(bytes.strip_prefix(MARK.as_bytes()).unwrap_or(bytes)),
         Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
         Cow::Owned(text) => Cow::Owned(text.into_bytes()),
     })
+}
+
+/// The byte-order mark at the beginning of a decoded text, or nothing; and the rest of the text.
+pub fn split_mark(text: &str) -> (&str, &str) {
+    text.split_at(if text.starts_with(MARK) { MARK.len() } else { 0 })
+}
+
+/// A decoded text without its byte-order mark.
+pub fn without_mark(text: &str) -> &str {
+    split_mark(text).1
 }
 
 /// Why a file cannot be read as text. Lines are counted from 1.

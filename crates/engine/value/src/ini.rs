@@ -134,7 +134,7 @@ impl Ini {
         let mut section = dialect.first_section;
         ini.sections.extend(section.map(|name| (name.to_owned(), Section::default())));
         let mut lines = (1..)
-            .zip(lines(text.strip_prefix('\u{feff}').unwrap_or(text)))
+            .zip(lines(crate::encoding::without_mark(text)))
             .filter_map(|(line, text)| Some((line, dialect.without_comment(text)?)))
             .peekable();
         let indent = |text: &str| text.chars().take_while(|c| c.is_whitespace()).count();

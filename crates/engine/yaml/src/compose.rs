@@ -117,7 +117,7 @@ enum Slot {
 impl<'a> Composer<'a> {
     fn new(text: &'a str, file: FileId, options: ParseOptions) -> Self {
         // Columns are counted without the byte order mark.
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        let text = quorate_value::encoding::without_mark(text);
         Composer {
             parser: Parser::new(text),
             text,

@@ -56,7 +56,16 @@ const EDITS: &[Edit] = &[
     edit("ssh_config", r#"{"ssh_config_file": "DIR/f", "host": "h", "port": "2"}"#, "Host o%\n    User ~", ("Host h\n    Port 1", "Host h\n    port 2")),
     edit("interfaces_file", r#"{"dest": "DIR/f", "iface": "e", "option": "mtu", "value": "2"}"#, "# ~", ("iface e inet manual\n    mtu 1", "iface e inet manual\n    mtu 2")),
     edit("pamd", r#"{"path": "DIR", "name": "f", "type": "auth", "control": "required", "module_path": "a.so", "state": "absent"}"#, "# ~", ("auth required a.so", "")),
+    edit("selinux", r#"{"configfile": "DIR/f", "state": "disabled"}"#, "# ~", ("SELINUX=enforcing", "SELINUX=disabled")),
     Edit { file: "f.repo", ..edit("yum_repository", r#"{"reposdir": "DIR", "file": "f", "name": "r", "state": "absent"}"#, "[o%]\nname = ~\n", ("[r]\nname = é\n", "")) },
+];
+
+/// Those of modules that use the machine's own files. For them, `DIR` is `/etc` in a namespace.
+#[rustfmt::skip] // read in rows
+const EDITS_IN_ETC: &[Edit] = &[
+    Edit { file: "apt/sources.list", ..edit("apt_repository", r#"{"repo": "deb http://a b c", "state": "absent", "update_cache": false}"#, "deb http://o% b c # ~", ("deb http://a b c", "")) },
+    Edit { file: "locale.gen", ..edit("locale_gen", r#"{"name": "de_CH.UTF-8"}"#, "# ~", ("# de_CH.UTF-8 UTF-8", "de_CH.UTF-8 UTF-8")) },
+    edit("etcd_setting", r#"{"settings": {"name": "b"}}"#, "# ~", ("ETCD_NAME=a", "ETCD_NAME=b")),
 ];
 
 /// The parts of words: Latin-1, the first bytes of longer characters, and characters that Quorate uses for such bytes.
@@ -97,7 +106,7 @@ impl Random {
     }
 }
 
-/// Runs a module. Its programs `crontab` and `sysctl` are stand-ins that only read and write the file `f`.
+/// Runs a module. Its programs are stand-ins that only use the files in the folder.
 fn run(module: &str, args: &str, folder: &Path) -> Dict {
     let place = folder.to_str().unwrap();
     let args = quorate_value::from_json_str(&args.replace("DIR", place)).unwrap().as_dict().unwrap().clone();
@@ -109,7 +118,16 @@ fn run(module: &str, args: &str, folder: &Path) -> Dict {
 fn folder_with_programs() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     let crontab = r#"if [ "$1" = -l ]; then cat "${0%/*}/f"; else cat >"${0%/*}/f"; fi"#;
-    for (name, script) in [("crontab", crontab), ("sysctl", "exit 1")] {
+    for (name, script) in [
+        ("crontab", crontab),
+        ("sysctl", "exit 1"),
+        ("locale", "sed -n 's/^\\(de_CH.UTF-8\\) .*/\\1/p' /etc/locale.gen"),
+        ("locale-gen", ""),
+        (
+            "systemctl",
+            "echo 'EnvironmentFiles=/etc/f (ignore_errors=no)'; echo 'ExecStart={ argv[]=/no/etcd ; }'",
+        ),
+    ] {
         let path = folder.path().join(name);
         std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
         std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -123,10 +141,31 @@ fn is_set(result: &Dict, key: &str) -> bool {
 
 #[test]
 fn an_edit_changes_only_its_own_lines() {
+    check(EDITS, folder_with_programs().path());
+}
+
+#[test]
+#[ignore = "needs root"]
+fn an_edit_in_etc_changes_only_its_own_lines() {
+    const MARK: &str = "/etc/quorate-test-of-edits";
+    if Path::new(MARK).exists() {
+        return check(EDITS_IN_ETC, Path::new("/etc"));
+    }
     let folder = folder_with_programs();
+    let script = format!(
+        r#"mkdir "$1/apt" && mount --bind "$1" /etc && mount -t tmpfs none /run && touch {MARK} && exec "$0" --ignored in_etc"#
+    );
+    let mut command = std::process::Command::new("unshare");
+    command.args(["--mount", "sh", "-c", &script]).arg(std::env::current_exe().unwrap()).arg(folder.path());
+    let output = command.output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains("ok. 1 passed"), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+}
+
+fn check(edits: &[Edit], folder: &Path) {
     let mut wrong = Vec::new();
-    for edit in EDITS {
-        let path = folder.path().join(edit.file);
+    for edit in edits {
+        let path = folder.join(edit.file);
         wrong.extend((0..20).find_map(|seed| {
             let mut random = Random(seed);
             let others: Vec<Vec<u8>> =
@@ -137,7 +176,7 @@ fn an_edit_changes_only_its_own_lines() {
                 [above.concat(), own.into_bytes(), below.concat()].concat()
             };
             std::fs::write(&path, file(edit.own.0)).unwrap();
-            let results = [(); 2].map(|()| run(edit.module, edit.args, folder.path()));
+            let results = [(); 2].map(|()| run(edit.module, edit.args, folder));
             let outcomes =
                 results.each_ref().map(|result| (is_set(result, "failed"), is_set(result, "changed")));
             let written = std::fs::read(&path).unwrap();
@@ -182,6 +221,9 @@ fn xml_refuses_a_foreign_byte_with_its_line() {
 fn each_module_that_edits_a_file_is_tested() {
     for module in quorate_ansible::MODULES.iter().filter(|module| module.edits_a_file()) {
         let name = module.spec().name;
-        assert!(name == "xml" || EDITS.iter().any(|edit| edit.module == name), "{name} has no row in EDITS");
+        assert!(
+            name == "xml" || EDITS.iter().chain(EDITS_IN_ETC).any(|edit| edit.module == name),
+            "{name} has no row in EDITS"
+        );
     }
 }

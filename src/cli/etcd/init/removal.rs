@@ -88,7 +88,9 @@ fn entries(manifest: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// The digest of a text in a manifest, whichever line ends and byte order mark git or an editor gave it.
 fn digest(text: &str) -> String {
-    quorate_protocol::hex(&Sha256::digest(text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))[..8])
+    quorate_protocol::hex(
+        &Sha256::digest(quorate_value::encoding::without_mark(text).replace("\r\n", "\n"))[..8],
+    )
 }
 
 /// The role of a file in `roles/`, and the folder of that role in which it is.

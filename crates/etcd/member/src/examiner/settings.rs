@@ -464,7 +464,7 @@ impl StartSettings {
 
 /// The text of a file, without the marks that editors of other systems add.
 fn as_text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).replace("\r\n", "\n").trim_start_matches('\u{feff}').to_owned()
+    quorate_value::encoding::without_mark(&String::from_utf8_lossy(bytes)).replace("\r\n", "\n")
 }
 
 fn unquoted(value: &str) -> &str {

@@ -379,7 +379,7 @@ fn verify_checksum(path: &Path, sum: &str, shown: &str) -> Result<(), ReleaseErr
 }
 
 fn lines(sums: &str) -> impl Iterator<Item = (&str, &str)> {
-    sums.trim_start_matches('\u{feff}').lines().filter_map(|line| {
+    quorate_value::encoding::without_mark(sums).lines().filter_map(|line| {
         let (sum, name) = line.trim().split_once(char::is_whitespace)?;
         Some((sum, name.trim().trim_start_matches(['*', '.', '/'])))
     })

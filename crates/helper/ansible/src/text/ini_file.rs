@@ -91,7 +91,8 @@ impl Module for IniFile {
         let text = FileText::read(path, exists, Codec::UTF_8)?;
         let change = Change::of(args);
         // as Python reads text: without a byte-order mark, and with one kind of line end
-        let before = text.text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+        let before =
+            quorate_value::encoding::without_mark(&text.text).replace("\r\n", "\n").replace('\r', "\n");
         let mut lines = edit::lines(&before);
         let msg = change.apply(&mut lines)?;
         let after = lines.concat();

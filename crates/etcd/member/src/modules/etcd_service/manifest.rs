@@ -35,7 +35,6 @@ impl Manifest {
     /// Reads YAML or JSON. `None` if the text has no pod with a container.
     pub(crate) fn read(text: &str) -> Option<Self> {
         let options = quorate_yaml::ParseOptions { trusted: false, local_tags: false };
-        let text = text.trim_start_matches('\u{feff}');
         let root =
             quorate_yaml::parse_all_with(text, FileId::default(), options).ok()?.first()?.root.to_value();
         let (metadata, pod) = (root.get("metadata").cloned().unwrap_or_default(), root.get("spec")?);

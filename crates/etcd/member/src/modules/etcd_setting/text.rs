@@ -6,6 +6,7 @@
 
 use quorate_settings::releases::{KEYS, SECURITY};
 use quorate_settings::{is_switch, variable};
+use quorate_value::encoding::{split_mark, without_mark};
 use std::ops::Range;
 
 /// Sets or removes a key of etcd's configuration file. `value` is JSON. `None` if the file has an unusual form.
@@ -15,7 +16,7 @@ pub(crate) fn in_file(text: &str, name: &str, value: Option<&str>) -> Option<Str
     let section = is_in_section
         .then(|| if key == name { "client-transport-security" } else { "peer-transport-security" });
     let key = if is_in_section { key } else { name };
-    if text.trim_start_matches('\u{feff}').trim_start().starts_with('{') {
+    if without_mark(text).trim_start().starts_with('{') {
         return in_json(text, section, key, value);
     }
     let mut lines = Lines::of(text);
@@ -52,7 +53,7 @@ pub(crate) fn in_file(text: &str, name: &str, value: Option<&str>) -> Option<Str
 }
 
 fn in_json(text: &str, section: Option<&str>, key: &str, value: Option<&str>) -> Option<String> {
-    let mut root: serde_json::Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
+    let mut root: serde_json::Value = serde_json::from_str(without_mark(text)).ok()?;
     let before = root.clone();
     let map = match section {
         Some(section) => root.get_mut(section)?,
@@ -196,7 +197,7 @@ struct Lines<'a> {
 
 impl<'a> Lines<'a> {
     fn of(original: &'a str) -> Self {
-        Self { all: original.trim_start_matches('\u{feff}').lines().map(str::to_owned).collect(), original }
+        Self { all: without_mark(original).lines().map(str::to_owned).collect(), original }
     }
 
     /// The text with the mark and the line ends of the original.
@@ -205,7 +206,7 @@ impl<'a> Lines<'a> {
             return self.original.to_owned();
         }
         let end = if self.original.contains("\r\n") { "\r\n" } else { "\n" };
-        let mark = if self.original.starts_with('\u{feff}') { "\u{feff}" } else { "" };
+        let (mark, _) = split_mark(self.original);
         [mark].into_iter().chain(self.all.iter().flat_map(|line| [line, end])).collect()
     }
 
