@@ -20,7 +20,7 @@ pg_client_networks: [samenet]  # networks from which clients may log in with a p
 pg_secrets: "{{ inventory_dir }}/files/secrets"
 pg_superuser_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-superuser') if (pg_secrets ~ '/' ~ pg_cluster ~ '-superuser') is file else pg_no_password }}"
 pg_replication_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-replication') if (pg_secrets ~ '/' ~ pg_cluster ~ '-replication') is file else pg_no_password }}"
-pg_api_password: "{{ ('REST API ' ~ pg_superuser_password) | hash('sha256') if pg_superuser_password else '' }}"  # of the user patroni in Patroni's REST API
+pg_api_password: "{{ lookup('ansible.builtin.password', pg_secrets ~ '/' ~ pg_cluster ~ '-api') if (pg_secrets ~ '/' ~ pg_cluster ~ '-api') is file else pg_no_password }}"  # of the user patroni in Patroni's REST API
 
 # Patroni's timeouts, in s: the primary refreshes its lock every loop_wait seconds, retries for retry_timeout seconds, and the lock
 # expires after ttl seconds. Rule: loop_wait + 2 × retry_timeout ≤ ttl. An outage of etcd must be shorter than retry_timeout.

@@ -102,4 +102,4 @@ argument_specs:
       pg_api_password:
         type: str
         no_log: true
-        description: Password of the user `patroni` in Patroni's REST API. By default, a hash of `pg_superuser_password`.
+        description: Password of the user `patroni` in Patroni's REST API. By default, a random one in `pg_secrets`.

@@ -56,9 +56,10 @@ pg_etcd_managed: "{{ pg_etcd_auth and pg_etcd_auth_wanted }}"    # whether playb
 pg_etcd_logs_in: "{{ pg_etcd_user != '' and (pg_etcd_auth or not pg_etcd_auth_wanted) }}"
 pg_etcd_endpoints: "{{ pg_etcd_hosts | map('extract', pg_etcd_asked, 'endpoint') | map('urlsplit', 'netloc') | list }}"
 
-# Files in pg_secrets that are needed and do not exist (tasks/secrets.yml).
+# Files in pg_secrets that are needed and do not exist (tasks/secrets.yml). Only pgsql.yml, which examines the host, needs that of the REST API.
 pg_unsaved: >-
   {{ [[pg_cluster ~ '-superuser', pg_superuser_password], [pg_cluster ~ '-replication', pg_replication_password],
+      [pg_cluster ~ '-api', pg_api_password if pg_found is defined else 'none'],
       [pg_etcd_cluster ~ '-patroni', pg_etcd_password if pg_etcd_auth else 'none']] | selectattr(1, 'equalto', '') | map('first') | list }}
 # The value of a password without a file: in a plan one that is not saved, otherwise none.
 pg_no_password: "{{ pg_generated | default('') if ansible_check_mode else '' }}"

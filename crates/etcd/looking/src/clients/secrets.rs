@@ -33,6 +33,8 @@ enum Proof {
     Login,
     /// Its cluster authenticates its clients.
     Auth,
+    /// Nothing: `pgsql.yml` can give a running cluster another one.
+    Replaceable,
 }
 
 /// Fails if the controller lacks files that cannot be made again. With a `leaf` of the role `pki`, checks only its key.
@@ -68,7 +70,7 @@ pub(super) async fn check(
 
     // The passwords that this run will generate. Those of PostgreSQL are generated only by the role `patroni`.
     let is_due = |file: &&File| match file.proof {
-        [Proof::Patroni] => scope.lookup("pg_speaker").is_some(),
+        [Proof::Patroni | Proof::Replaceable] => scope.lookup("pg_speaker").is_some(),
         [Proof::Login] => members.iter().any(|host| flag(&context.scope(host), "etcd_auth")),
         _ => true,
     };
@@ -146,6 +148,12 @@ fn files(context: &EtcdContext, group: &str, host: &str, is_member: bool) -> Vec
                     &[Proof::Patroni],
                 ));
             }
+            files.extend(password(
+                "pg_api_password",
+                &secrets,
+                format!("{cluster}-api"),
+                &[Proof::Replaceable],
+            ));
             let etcd =
                 text(&scope, "pg_etcd_cluster").or_else(|| super::first_cluster(context)).unwrap_or_default();
             files.extend(password("pg_etcd_password", &secrets, format!("{etcd}-patroni"), &[Proof::Login]));
@@ -182,6 +190,7 @@ async fn in_use(context: &EtcdContext, host: &str, files: &[File]) -> Vec<Lackin
         Proof::Patroni => marks.has_patroni,
         Proof::Login => marks.has_login,
         Proof::Auth => has_auth,
+        Proof::Replaceable => false,
     };
     let project = project(&scope);
     let lacking = |it: &File| Lacking {

@@ -173,8 +173,8 @@ pub(super) async fn examined(call: &EtcdCall<'_>, args: &Args) -> Result<Dict, T
 /// The refusal of a new password for only some REST APIs, which would demand none until all have it.
 fn api_password(wanted: &str, machines: &[Machine], is_whole: bool) -> Option<String> {
     let mut sent = machines.iter().filter_map(|it| stages::sent_password(&Settings::of(it.patroni_text())));
-    (!is_whole && !wanted.is_empty() && sent.any(|it| *it != wanted)).then(|| {
-        "pg_api_password has changed, which by default follows pg_superuser_password. Run pgsql.yml for all hosts of the cluster"
+    (!is_whole && sent.any(|it| *it != wanted)).then(|| {
+        "pg_api_password has changed, or its file in pg_secrets is missing. Run pgsql.yml for all hosts of the cluster"
             .to_owned()
     })
 }
