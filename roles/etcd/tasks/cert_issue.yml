@@ -25,7 +25,7 @@
         pki_leaf: etcd/root
         pki_cn: root
         pki_usage: [clientAuth]
-        pki_sans: "{{ etcd_client_sans }}"
+        pki_sans: "{{ etcd_client_sans + (['DNS:localhost'] if etcd_has_open_apps else []) }}"
       run_once: true
       delegate_to: localhost
       become: false

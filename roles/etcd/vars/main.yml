@@ -152,6 +152,15 @@ etcd_allowed_cns: "{{ [etcd_extra_config['peer-transport-security']['allowed-cn'
 etcd_peer_sans: "{{ ([etcd_extra_config['peer-transport-security']['allowed-hostname'] | default([], true)] | flatten)[:1] | map('regex_replace', '^', 'DNS:') | list }}"
 etcd_client_sans: "{{ ([etcd_extra_config['client-transport-security']['allowed-hostname'] | default([], true)] | flatten)[:1] | map('regex_replace', '^', 'DNS:') | list }}"
 
+# Certificates that 0.7.0 has issued to applications open the peer port, and cannot be revoked. If there may be any, that port demands
+# the name localhost. Each member that Quorate has set up has it, and the operator gets it.
+etcd_has_open_apps: "{{ pki_ca_file | default('') == '' and (pki_dir ~ '/apps') is directory and (pki_dir ~ '/apps/.confined') is not file }}"
+etcd_peer_limits: >-
+  {{ {'allowed-hostname': 'localhost', 'skip-client-san-verification': true}
+     if etcd_has_open_apps and etcd_allowed_cns + etcd_peer_sans == []
+        and etcd_hosts | map('extract', hostvars) | map(attribute='etcd_keep', default=false) | map('bool') | select | list == []
+     else {} }}
+
 # ── Its configuration ───────────────────────────────────────────────────────────────────────────────────────
 etcd_listed: "{{ lookup('quorate.etcd', 'listed') }}"    # initial-cluster for a member that joins
 etcd_corruption_checks: "{{ lookup('quorate.etcd', 'corruption_checks') }}"

@@ -1,6 +1,22 @@
 # Only `quorate client` and `quorate renew` replace a certificate, since the user has to hand it over.
 #
 #   etcd_app_renews   true: the run is there to renew certificates, or to request them
+- name: Create the folder of applications
+  ansible.builtin.file:
+    path: "{{ pki_dir }}/apps"
+    state: directory
+    mode: "0700"
+  register: etcd_apps_folder
+  when: (pki_dir ~ '/apps') is not directory
+
+# Without this file, the members restrict their peer port (etcd_has_open_apps of the role etcd).
+- name: Record that no certificate of an application opens the peer port
+  ansible.builtin.copy:
+    content: "No certificate in this folder opens the peer port of a member, and none has ever done so.\n"
+    dest: "{{ pki_dir }}/apps/.confined"
+    mode: "0644"
+  when: etcd_apps_folder is changed
+
 - name: Create the folder of {{ etcd_app_now.name }}
   ansible.builtin.file:
     path: "{{ etcd_app_now.folder }}"
@@ -35,6 +51,9 @@
         pki_leaf: "apps/{{ etcd_cluster }}/{{ etcd_app_now.name }}/client"
         pki_cn: "{{ '' if etcd_app_now.has_password else etcd_app_now.name }}"
         pki_usage: [clientAuth]
+        # On its peer port, and only there, etcd rejects a certificate with addresses unless the connection comes from one of them.
+        pki_sans: ["IP:0.0.0.0"]
+        pki_needs: []
 
     - name: Forget the certificate that the application had
       ansible.builtin.file:
