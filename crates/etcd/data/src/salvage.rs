@@ -99,6 +99,13 @@ pub fn is_sound(member: &Path, log: &Path) -> bool {
     })
 }
 
+/// The lowest and the highest revision that a stopped member may reach with its log. `None` if its store is damaged.
+pub fn logged_revisions(store: &Path, log: &Path) -> Option<(u64, u64)> {
+    let file = File::open(store).ok();
+    let store = file.as_ref().map(remains::verify).transpose().ok()?;
+    Some(Entries::read(log).last_revision(store.as_ref()))
+}
+
 /// What is left of a member's data.
 pub struct Salvage<'a> {
     member: &'a Path,

@@ -41,8 +41,10 @@ impl Guard {
         call: &EtcdCall<'_>,
         detected: Vec<DetectedAction>,
     ) -> Result<Option<Permit>, RefusedStep> {
-        let Some(concern) = self.concern(call, detected.clone()).await else {
-            let deleted = deleted_directories(&detected, &data_directories(call.scope));
+        let mut deleted = deleted_directories(&detected, &data_directories(call.scope));
+        let Some(concern) = self.concern(call, detected, &mut deleted).await else {
+            deleted.sort();
+            deleted.dedup();
             self.keep_last_copy(call, None, &deleted).await?;
             return self.spared.check(call).map(|()| None);
         };
@@ -109,8 +111,13 @@ impl Guard {
         Ok(self.grant(request, action, held_lock, &verdict, &seen).await)
     }
 
-    /// `None` if the task turns out to leave all members alone.
-    async fn concern(&self, call: &EtcdCall<'_>, detected: Vec<DetectedAction>) -> Option<Concern> {
+    /// `None` if the task turns out to leave all members that run alone. `deleted` gets the data of others.
+    async fn concern(
+        &self,
+        call: &EtcdCall<'_>,
+        detected: Vec<DetectedAction>,
+        deleted: &mut Vec<String>,
+    ) -> Option<Concern> {
         let context = EtcdContext::of(call);
         let pods = pods::member_pods(&context, &detected);
         let host = match &pods {
@@ -120,7 +127,8 @@ impl Guard {
         let (cluster, found, detected) = if let Some(cluster) = Cluster::of(&context, &host) {
             (cluster, None, detected)
         } else {
-            let (cluster, found, detected) = Box::pin(self.undeclared.find(call, &host, &detected)).await?;
+            let (cluster, found, detected) =
+                Box::pin(self.undeclared.find(call, &host, &detected, deleted)).await?;
             (cluster, Some(found), detected)
         };
 

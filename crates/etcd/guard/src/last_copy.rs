@@ -1,9 +1,9 @@
 //! Keeps a task from deleting the last copy of a cluster's data unnoticed.
 //!
 //! In: a task that deletes a data directory, whether its member runs or not. Out: nothing, if another host keeps the data;
-//! else a refusal with `etcd_safeguard`, and without it a snapshot on the controller.
+//! else a refusal with `etcd_safeguard`, and without it a snapshot on the controller, or an archive of the files.
 //!
-//! **Invariant:** a host that cannot be examined never counts as one that keeps the data.
+//! **Invariant:** a host that cannot be examined never counts as one that keeps the data. What cannot be saved is not deleted.
 //!
 //! Not here: the purges of Quorate's own roles, which move the data aside, and whether the quorum survives (`admission`).
 
@@ -13,7 +13,7 @@ use crate::{Guard, GuardRequest, group};
 use futures::future::join_all;
 use quorate_etcd::{ClusterId, Observation, SeenMember};
 use quorate_looking::EtcdCall;
-use quorate_looking::backups::stores::Store;
+use quorate_looking::backups::stores::{self, Store};
 use quorate_looking::backups::{Backups, relative};
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::context::refusal::RefusedStep;
@@ -21,8 +21,9 @@ use quorate_looking::senders::Sender;
 use quorate_playbook::program::StepId;
 use quorate_report::Event;
 use quorate_store::file::{self, Facts, Format, Source, Writer};
+use quorate_value::Value;
 use quorate_vars::specified;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::OnceCell;
@@ -34,18 +35,30 @@ type Key = (StepId, usize, BTreeSet<String>);
 
 /// The answers of a run. All hosts of a step get the same, so none deletes its data while that of another is being saved.
 #[derive(Default)]
-pub(crate) struct Answers(Mutex<HashMap<Key, Arc<OnceCell<Result<(), RefusedStep>>>>>);
+pub(crate) struct Answers(Mutex<HashMap<Key, Arc<OnceCell<Result<Unsaved, RefusedStep>>>>>);
+
+/// The hosts whose data may be the last copy and is not saved, each with the reason.
+type Unsaved = BTreeMap<String, String>;
+
+/// A data directory that cannot be read.
+#[derive(Clone)]
+struct Unread {
+    host: String,
+    data: String,
+    why: String,
+}
 
 /// The data directories that these actions delete. Debian's package has its data in the directory `default`.
 pub(crate) fn deleted_directories(detected: &[DetectedAction], data: &[String]) -> Vec<String> {
     let deletes = |path: &&String| {
-        let is_deletion = |it: &&DetectedAction| it.kind == DetectedEffect::Stop && !it.keeps_files;
-        detected
-            .iter()
-            .filter(is_deletion)
-            .any(|it| it.subject == Subject::Path(path.trim_end_matches('/').to_owned()))
+        let subject = Subject::Path(path.trim_end_matches('/').to_owned());
+        detected.iter().any(|it| is_deletion(it) && it.subject == subject)
     };
     with_default(data.iter().filter(deletes))
+}
+
+pub(crate) fn is_deletion(action: &DetectedAction) -> bool {
+    action.kind == DetectedEffect::Stop && !action.keeps_files && matches!(action.subject, Subject::Path(_))
 }
 
 fn with_default<'a>(directories: impl Iterator<Item = &'a String>) -> Vec<String> {
@@ -69,7 +82,7 @@ impl Guard {
         let host = call.delegated.unwrap_or(call.host).to_owned();
         let hosts = match &request {
             Some(request) => group::expected_hosts(call, &request.cluster, &host),
-            None => BTreeSet::from([host]),
+            None => BTreeSet::from([host.clone()]),
         };
         let key = (call.step.id, call.nth, hosts.clone());
         let answer =
@@ -77,7 +90,11 @@ impl Guard {
 
         let mut deletion =
             Deletion { guard: self, call, context: EtcdContext::of(call), request, hosts, directories };
-        answer.get_or_init(|| Box::pin(deletion.answer())).await.clone()
+        let unsaved = answer.get_or_init(|| Box::pin(deletion.answer())).await.clone()?;
+        match unsaved.get(&host) {
+            Some(why) if deletion.reaches_data(&host).await => deletion.refuse_unsaved(why),
+            _ => Ok(()),
+        }
     }
 
     /// Whether the run has seen a voter of this cluster serve which it has not touched since.
@@ -112,53 +129,93 @@ struct Deletion<'a> {
 }
 
 impl Deletion<'_> {
-    async fn answer(&mut self) -> Result<(), RefusedStep> {
+    async fn answer(&mut self) -> Result<Unsaved, RefusedStep> {
         let seen = match &mut self.request {
             Some(request) => Some(request.look().await),
             None => None,
         };
         if seen.as_ref().is_some_and(|seen| keeps_voter(seen, |host| self.hosts.contains(host))) {
-            return Ok(());
+            return Ok(Unsaved::new());
         }
 
         let (stores, unread) = self.stores(&self.hosts, self.directories).await;
-        let newest = stores.into_iter().max_by_key(|store| store.revision);
-        match &newest {
-            Some(store) if self.is_kept_elsewhere(store).await => return Ok(()),
-            None if unread.is_empty() => return Ok(()),
+        let newest = stores.iter().max_by_key(|store| (store.logged.0, store.revision));
+        match newest {
+            Some(store) if self.is_kept_elsewhere(store).await => return Ok(Unsaved::new()),
+            None if unread.is_empty() => return Ok(Unsaved::new()),
             _ => {}
         }
 
-        let hosts = self.hosts.iter().cloned().collect::<Vec<_>>().join(", ");
-        let what = format!("{} deletes the last copy of etcd's data, on {hosts}", self.call.title());
+        let what = self.what();
         let is_protected = specified::read(self.call.scope, "etcd_safeguard")
             .map_or(true, |it| it.is_some_and(|it| it.is_truthy()));
         if is_protected {
-            let cure = "to delete it all the same, after a snapshot is saved:  -e etcd_safeguard=false";
-            return self.refuse(
-                format!("{what}, but etcd_safeguard is on"),
-                [unread, vec![cure.to_owned()]].concat(),
-            );
+            let cure = "to delete it all the same, after it is saved:  -e etcd_safeguard=false";
+            let reasons: BTreeSet<String> =
+                unread.iter().map(|it| format!("{}: {}", it.host, it.why)).collect();
+            let facts = reasons.into_iter().chain([cure.to_owned()]).collect();
+            return self.refuse(format!("{what}, but etcd_safeguard is on"), facts).map(|()| Unsaved::new());
+        }
+        if self.call.check {
+            self.warn(format!("{what}. A run without --check first saves it"));
+            return Ok(Unsaved::new());
         }
 
-        let Some(newest) = newest else {
-            self.warn(format!("{what}. It cannot be saved: {}", unread.join("; ")));
-            return Ok(());
+        // A snapshot lacks what only a log has, and cannot be made of a damaged store.
+        let is_snapshot_enough = |store: &&Store| store.logged.1 <= store.revision;
+        let (mut saved, mut unsaved) = (Vec::new(), Unsaved::new());
+        if let Some(newest) = newest {
+            let snapshot = self.save(newest, seen.as_ref()).await;
+            if snapshot.is_err() || !is_snapshot_enough(&newest) {
+                match self.save_files(&newest.host, &newest.data).await {
+                    Ok(path) => saved.push(path),
+                    Err(why) => return self.refuse_unsaved(&snapshot.err().unwrap_or(why)).map(|()| unsaved),
+                }
+            }
+            saved.splice(..0, snapshot);
+        }
+        let may_have_more = |store: &&Store| {
+            !is_snapshot_enough(store)
+                && newest.is_some_and(|it| !std::ptr::eq(it, *store) && store.logged.1 > it.logged.0)
         };
-        if self.call.check {
-            self.warn(format!("{what}. A run without --check first saves a snapshot"));
-            return Ok(());
-        }
-        match self.save(&newest, seen.as_ref()).await {
-            Ok(path) => {
-                self.warn(format!("{what}. It is saved in {}", relative(&path)));
-                Ok(())
-            }
-            Err(why) => {
-                let cure = "to keep it on the host, move the directory instead of deleting it";
-                self.refuse(format!("{what}, and it cannot be saved: {why}"), vec![cure.to_owned()])
+        let others = stores.iter().filter(may_have_more).map(|store| (&store.host, &store.data));
+        for (host, data) in others.chain(unread.iter().map(|it| (&it.host, &it.data))).collect::<Vec<_>>() {
+            match self.save_files(host, data).await {
+                Ok(path) => saved.push(path),
+                Err(why) => drop(unsaved.insert(host.clone(), why)),
             }
         }
+        if !saved.is_empty() {
+            let paths: Vec<String> = saved.iter().map(|path| relative(path)).collect();
+            self.warn(format!("{what}. It is saved in {}", paths.join(" and ")));
+        }
+        Ok(unsaved)
+    }
+
+    fn what(&self) -> String {
+        let hosts = self.hosts.iter().cloned().collect::<Vec<_>>().join(", ");
+        format!("{} deletes the last copy of etcd's data, on {hosts}", self.call.title())
+    }
+
+    fn refuse_unsaved(&self, why: &str) -> Result<(), RefusedStep> {
+        let cure = "to keep it on the host, move the directory instead of deleting it";
+        self.refuse(format!("{}, and it cannot be saved: {why}", self.what()), vec![cure.to_owned()])
+    }
+
+    /// Whether the task, with its own rights, may find data to delete. Without a connection, it fails by itself.
+    async fn reaches_data(&self, host: &str) -> bool {
+        let Ok(link) = self.call.run.pool.link(self.call.target, self.call.become_).await else {
+            return false;
+        };
+        for data in self.directories {
+            let found = link.run(Store::question(data), Vec::new(), None).await;
+            if found.is_ok_and(|it| {
+                it.get("failed").is_some_and(Value::is_truthy) || Store::of(host, data, &it).is_some()
+            }) {
+                return true;
+            }
+        }
+        false
     }
 
     fn warn(&self, text: String) {
@@ -175,15 +232,16 @@ impl Deletion<'_> {
         Err(refusal)
     }
 
-    /// The stores in these directories of these hosts, and why others cannot be read.
-    async fn stores(&self, hosts: &BTreeSet<String>, directories: &[String]) -> (Vec<Store>, Vec<String>) {
+    /// The stores in these directories of these hosts, and the directories that cannot be read.
+    async fn stores(&self, hosts: &BTreeSet<String>, directories: &[String]) -> (Vec<Store>, Vec<Unread>) {
         let places = hosts.iter().flat_map(|host| directories.iter().map(move |data| (host, data)));
         let found = join_all(places.map(async |(host, data)| {
-            Store::find(&self.context, host, data).await.map_err(|why| format!("{host}: {why}"))
+            let unread = |why| Unread { host: host.clone(), data: data.clone(), why };
+            Store::find_with_log(&self.context, host, data).await.map_err(unread)
         }))
         .await;
-        let unread: BTreeSet<String> = found.iter().filter_map(|it| it.clone().err()).collect();
-        (found.into_iter().flatten().flatten().collect(), unread.into_iter().collect())
+        let unread = found.iter().filter_map(|it| it.clone().err()).collect();
+        (found.into_iter().flatten().flatten().collect(), unread)
     }
 
     /// Whether a host that the task leaves alone has all that a store has.
@@ -195,30 +253,39 @@ impl Deletion<'_> {
         let others =
             members.filter(|host| !self.hosts.contains(host) && self.context.has_host(host)).collect();
         let (stores, _) = self.stores(&others, &with_default(cluster.data.iter())).await;
-        stores.iter().any(|other| other.cluster == store.cluster && other.revision >= store.revision)
+        stores.iter().any(|other| other.cluster == store.cluster && other.logged.0 >= store.logged.0)
     }
 
-    /// Saves the data beside the cluster's backups. Another tool's project gets no file, since git might take it.
-    async fn save(&self, store: &Store, seen: Option<&Observation>) -> Result<PathBuf, String> {
+    /// Where and how data is saved: beside the cluster's backups. Another tool's project gets no file, since git might take it.
+    fn destination(&self) -> Result<(PathBuf, Option<String>, Format, Source), String> {
         let declared = self.request.as_ref().filter(|request| request.is_declared);
-        let (folder, name, format, source) = match declared.map(|it| Backups::of(&self.context, &it.cluster))
-        {
+        let destination = match declared.map(|it| Backups::of(&self.context, &it.cluster)) {
             Some(backups) => (
                 backups.folder.clone(),
-                backups.owner.name.clone(),
+                Some(backups.owner.name.clone()),
                 backups.usual_format()?,
                 backups.bare_source(),
             ),
-            None => (
-                quorate_journal::state_folder().join("deleted"),
-                store.cluster.to_string(),
-                Format::default(),
-                Source::default(),
-            ),
+            None => {
+                (quorate_journal::state_folder().join("deleted"), None, Format::default(), Source::default())
+            }
         };
-        if quorate_vars::job::is_transient(&folder) {
-            return Err(format!("{} is deleted when this job ends", folder.display()));
+        if quorate_vars::job::is_transient(&destination.0) {
+            return Err(format!("{} is deleted when this job ends", destination.0.display()));
         }
+        Ok(destination)
+    }
+
+    async fn save_files(&self, host: &str, data: &str) -> Result<PathBuf, String> {
+        let (folder, _, format, _) = self.destination()?;
+        let saved = stores::save_files(&self.context, (host, data), &folder, &format).await;
+        quorate_vars::keep_out_of_git(self.call.scope);
+        saved
+    }
+
+    async fn save(&self, store: &Store, seen: Option<&Observation>) -> Result<PathBuf, String> {
+        let (folder, name, format, source) = self.destination()?;
+        let name = name.unwrap_or_else(|| store.cluster.to_string());
         let (path, _reserved) =
             format.reserve(&folder, &name).await.map_err(|error| format!("{}: {error}", folder.display()))?;
         quorate_vars::keep_out_of_git(self.call.scope);

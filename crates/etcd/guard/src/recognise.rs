@@ -51,11 +51,20 @@ impl Member {
         let scope = delegated.as_ref().unwrap_or(call.scope);
         if scope.lookup("etcd_cluster").is_none() {
             let named = PATH_PARAMETERS.iter().chain(&["_raw_params", "cmd", "command", "argv", "chdir"]);
-            let mut texts = named.filter_map(|name| args.get(name)).map(str_of);
-            if !texts.any(|text| HINTS.iter().any(|hint| text.contains(hint))) {
+            let texts: Vec<String> = named.filter_map(|name| args.get(name)).map(str_of).collect();
+            if !texts.iter().any(|text| HINTS.iter().any(|hint| text.contains(hint))) {
                 return None;
             }
-            return Some(Member::found(Runtime::StaticPod, "etcd", &data_directories(scope), Some(MANIFEST)));
+            // any path of that name which is deleted may be the data; the host then says where that is
+            let words = texts
+                .iter()
+                .flat_map(|text| text.split(|c: char| c.is_whitespace() || "\"';,[]".contains(c)));
+            let deletes = args.get("state").and_then(Value::as_str) == Some("absent")
+                || words.clone().any(|it| it == "rm");
+            let named = words.filter(|word| deletes && word.starts_with('/') && word.contains("etcd"));
+            let data: Vec<String> =
+                data_directories(scope).into_iter().chain(named.map(str::to_owned)).collect();
+            return Some(Member::found(Runtime::StaticPod, "etcd", &data, Some(MANIFEST)));
         }
 
         let or = |name: &str, otherwise: &str| text(scope, name).unwrap_or_else(|| otherwise.to_owned());

@@ -8,6 +8,7 @@
 //! Not here: finding members and their hosts (`crates/etcd/looking/src/undeclared.rs`).
 
 use crate::group::Counted;
+use crate::last_copy;
 use crate::recognise::{self, DetectedEffect, Member, Subject};
 use crate::shell::DetectedAction;
 use quorate_etcd::ClientIdentity;
@@ -71,12 +72,14 @@ impl Undeclared {
         self.searches.load(Ordering::Relaxed) > 0
     }
 
-    /// The cluster whose member this task would stop, with what the task does to that member.
+    /// The cluster whose member this task would stop, with what the task does to that member. The data directories that
+    /// it deletes are added to `deleted`, also those of members that are stopped.
     pub(crate) async fn find(
         &self,
         call: &EtcdCall<'_>,
         host: &str,
         detected: &[DetectedAction],
+        deleted: &mut Vec<String>,
     ) -> Option<(Cluster, FoundMember, Vec<DetectedAction>)> {
         // `raw` is also for devices on which no helper can run.
         let has_helper = call.module != "raw" || call.run.pool.running(host).is_some();
@@ -88,8 +91,15 @@ impl Undeclared {
         }
 
         let _search = Counted::begin(&self.searches);
-        let mut members =
-            undeclared::running(call, host).await.inspect_err(|why| self.warn(call, host, why)).ok()?;
+        let members = undeclared::members(call, host, detected.iter().any(last_copy::is_deletion)).await;
+        let mut members = members.inspect_err(|why| self.warn(call, host, why)).ok()?;
+        for found in &members {
+            deleted.extend(last_copy::deleted_directories(
+                &detected_on(call, found),
+                found.setup.data().as_slice(),
+            ));
+        }
+        members.retain(|it| it.setup.pid().is_some());
 
         // `etcd` matches any member, so the member with that very name comes before `etcd-events`.
         members.sort_by_key(|it| it.setup.launcher.name.len());
@@ -153,14 +163,17 @@ pub(crate) fn may_stop_etcd(action: &DetectedAction) -> bool {
         }
 }
 
-/// What the task does to this member; `None` unless it stops it.
-fn effects(call: &EtcdCall<'_>, found: Found) -> Option<(Found, Vec<DetectedAction>, DetectedEffect)> {
-    let setup = &found.setup;
+fn detected_on(call: &EtcdCall<'_>, Found { setup, .. }: &Found) -> Vec<DetectedAction> {
     let data = setup.data();
     let member =
         Member::found(setup.runtime(), &setup.launcher.name, data.as_slice(), undeclared::manifest(setup));
-    let detected = recognise::detected_for(call, |_| Some(member));
+    recognise::detected_for(call, |_| Some(member))
+}
 
+/// What the task does to this member; `None` unless it stops it.
+fn effects(call: &EtcdCall<'_>, found: Found) -> Option<(Found, Vec<DetectedAction>, DetectedEffect)> {
+    let setup = &found.setup;
+    let detected = detected_on(call, &found);
     let action = recognise::combined_action(&detected, &undeclared::units(setup), &undeclared::paths(setup))?;
     (action.kind != DetectedEffect::Start).then_some((found, detected, action.kind))
 }

@@ -25,11 +25,11 @@ use std::time::Duration;
 /// A larger group is not that of a cluster's hosts.
 const LARGEST_CLUSTER: usize = 9;
 
-/// The members that run on a task's host.
+/// The members that run on a task's host, and if wanted also those that are stopped.
 ///
 /// # Errors
 /// One runs or may run, and cannot be examined.
-pub async fn running(call: &EtcdCall<'_>, name: &str) -> Result<Vec<Found>, String> {
+pub async fn members(call: &EtcdCall<'_>, name: &str, also_stopped: bool) -> Result<Vec<Found>, String> {
     // Without a connection, the task itself fails.
     let Ok(link) = call.run.pool.link(call.target, call.become_).await else { return Ok(Vec::new()) };
     let context = EtcdContext::of(call);
@@ -42,7 +42,11 @@ pub async fn running(call: &EtcdCall<'_>, name: &str) -> Result<Vec<Found>, Stri
     if call.become_.is_none() && host.installation.launchers.iter().any(is_hidden) {
         host = Host::open(&context, name).await.map_err(|unexamined| unexamined.why)?;
     }
-    Ok(running_on(&context, host).await)
+    Ok(if also_stopped && !host.installation.launchers.is_empty() {
+        members_on(&context, &Arc::new(host)).await
+    } else {
+        running_on(&context, host).await
+    })
 }
 
 async fn running_on(context: &EtcdContext, host: Host) -> Vec<Found> {

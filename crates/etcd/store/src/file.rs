@@ -39,12 +39,16 @@ impl Format {
     /// The name of a snapshot of this cluster and time.
     pub fn name(&self, cluster: &str, time: Timestamp) -> String {
         let gzip = if self.compress { ".gz" } else { "" };
-        let encrypted = match self.passphrase {
+        name(cluster, time, &format!("{gzip}{}", self.suffix_of_encryption()))
+    }
+
+    /// The end of a file's name that shows how it is encrypted.
+    pub fn suffix_of_encryption(&self) -> &'static str {
+        match self.passphrase {
             Some(_) => ".vault",
             None if self.encrypts() => ".age",
             None => "",
-        };
-        name(cluster, time, &format!("{gzip}{encrypted}"))
+        }
     }
 
     /// Whether the snapshot is encrypted.
@@ -258,16 +262,7 @@ impl Writer {
             Layers::Plain(Sink::Plain(_)) => Some(File::open(&self.part)?),
             _ => self.plain.map(Scratch::into_file),
         };
-        let sink = match self.out {
-            Layers::Plain(sink) => sink,
-            Layers::Compressed(encoder) => encoder.finish()?,
-        };
-        let file = match sink {
-            Sink::Plain(file) => file,
-            Sink::Encrypted(vault) => vault.finish()?,
-            Sink::Age(writer) => writer.finish()?,
-        };
-        let file = file.into_inner()?;
+        let file = self.out.finish()?;
 
         let check = |file| Database::new(file).and_then(|it| Ok((it.compacted, it.check()?)));
         let mut checked = Ok(None);
@@ -296,6 +291,28 @@ impl Writer {
         self.part.persist(&self.path)?;
         File::open(folder_of(&self.path))?.sync_all()?;
         Ok(facts)
+    }
+
+    /// Gives a file that is no snapshot its name.
+    pub fn finish_other(self) -> io::Result<()> {
+        self.out.finish()?.sync_all()?;
+        self.part.persist(&self.path)?;
+        File::open(folder_of(&self.path))?.sync_all()
+    }
+}
+
+impl Layers {
+    fn finish(self) -> io::Result<File> {
+        let sink = match self {
+            Self::Plain(sink) => sink,
+            Self::Compressed(encoder) => encoder.finish()?,
+        };
+        let file = match sink {
+            Sink::Plain(file) => file,
+            Sink::Encrypted(vault) => vault.finish()?,
+            Sink::Age(writer) => writer.finish()?,
+        };
+        Ok(file.into_inner()?)
     }
 }
 

@@ -356,7 +356,7 @@ impl<'a> Remains<'a> {
     /// Whether etcd may refuse a valid write: authentication is on, or an alarm is raised.
     pub(crate) fn may_refuse(&self) -> bool {
         self.bucket("alarm").next().is_some()
-            || self.bucket("auth").any(|(key, value)| key == b"authEnabled" && *value != [0])
+            || self.bucket("auth").any(|(key, value)| crate::auth::enables(key, value))
     }
 
     /// The index of the last entry of the log that is in this state.

@@ -8,7 +8,7 @@ use crate::examiner::view;
 use crate::modules::etcd_service::{self, PROCESS};
 use crate::modules::etcd_trial::{Member, Wishes, as_value, next_start};
 use crate::modules::etcd_volume::{Places, id};
-use quorate_data::{patroni, revision, salvage, wal};
+use quorate_data::{auth, patroni, revision, salvage, wal};
 use quorate_host::Runtime;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
@@ -36,7 +36,7 @@ static SPEC: Spec = Spec::new(
          replica that finds its own name there becomes a second primary. `emptied`: empties the keys with Patroni's settings and \
          system identifier, so that running Patronis keep theirs; `etcd_patroni` with `state: restored` fills them. `raised`: raises the data's revision to `revision`, and \
          marks all older ones as compacted, so that watchers read their keys again. All members need the same number. `read`: only \
-         returns `revision`, that of the data, or 0 if there is none, and the IDs in `cluster` and `member`; the member may be running. `joining`: if there is no data, writes an \
+         returns `revision`, that of the data, or 0 if there is none, the IDs in `cluster` and `member`, and in `auth` whether it has authentication. The member may be running; if not, `logged` has the lowest and the highest revision that it may reach with its log. `joining`: if there is no data, writes an \
          empty log for a member that was just added, so that it joins whatever its settings `initial-…` say.",
     ),
     Param::str("peer").doc("For `alone`: the member's peer URL from now on."),
@@ -64,15 +64,7 @@ impl Module for EtcdLog {
             "emptied" => return empty_patroni_settings(ctx, data, &database),
             "raised" => return raise_revision(ctx, data, &database, args.int("revision")),
             "joining" => return write_empty_log(args, ctx, &member),
-            "read" if !database.exists() => return Ok(Outcome::ok().with("revision", 0_i64)),
-            "read" => {
-                let found = revision::read(&database).map_err(|error| {
-                    Failure::new(format!("cannot read the revision of {}: {error}", database.display()))
-                })?;
-                let end = wal::end(&member.join("wal")).map(|end| log_end(&end));
-                let (cluster, id) = end.map(|end| (end.cluster.to_string(), end.member.to_string())).unzip();
-                return Ok(Outcome::ok().with("revision", found).with("cluster", cluster).with("member", id));
-            }
+            "read" => return read(data, &member),
             _ => {}
         }
         let process = args.sub("process").unwrap_or_else(|| Args::new(Dict::new(), &SPEC));
@@ -149,6 +141,22 @@ impl Module for EtcdLog {
             .with("before", view(&log_end(&before)))
             .with("log", view(&log_end(&after))))
     }
+}
+
+fn read(data: &Path, member: &Path) -> Result<Outcome, Failure> {
+    let (database, log) = (member.join("snap/db"), member.join("wal"));
+    let failed = |error| Failure::new(format!("cannot read the revision of {}: {error}", database.display()));
+    let found = if database.exists() { revision::read(&database).map_err(failed)? } else { 0 };
+    let end = wal::end(&log).map(|end| log_end(&end));
+    let logged =
+        (end.is_some() && !is_held(data)).then(|| salvage::logged_revisions(&database, &log)).flatten();
+    let (cluster, id) = end.map(|end| (end.cluster.to_string(), end.member.to_string())).unzip();
+    Ok(Outcome::ok()
+        .with("revision", found)
+        .with("logged", logged.map(|(lowest, highest)| Value::list([lowest, highest].map(Value::from))))
+        .with("cluster", cluster)
+        .with("member", id)
+        .with("auth", std::fs::File::open(&database).and_then(|file| auth::is_enabled(&file)).ok()))
 }
 
 fn start_with(args: &Args, ctx: &Ctx, member: &Path) -> Trial {
