@@ -22,17 +22,14 @@
     - ansible.builtin.import_role:
         name: etcd_auth
         tasks_from: due
-      when: etcd_recover | default('') == etcd_cluster and not ansible_check_mode
+      vars:
+        etcd_auth_of_new_data: "{{ etcd_hosts | map('extract', hostvars) | selectattr('etcd_survivor.auth', 'defined') | map(attribute='etcd_survivor.auth') | first | default(none) }}"
+      when: etcd_recover | default('') == etcd_cluster
 
 - ansible.builtin.import_playbook: etcd-clients.yml
   when: etcd_recover | default('') != ''
 
-- ansible.builtin.import_playbook: etcd-auth.yml
-  vars:
-    etcd_auth_optional: true
-    etcd_auth_logins_of: etcd_auth_due_logins
-    quorate_beyond_limit: false
-  when: groups.etcd_auth_due is defined
+- ansible.builtin.import_playbook: etcd-auth-due.yml
 
 - ansible.builtin.import_playbook: etcd-verify.yml
   when: etcd_recover | default('') != ''

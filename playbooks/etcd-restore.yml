@@ -22,7 +22,9 @@
     - ansible.builtin.import_role:
         name: etcd_auth
         tasks_from: due
-      when: groups.etcd_clients_due is defined and etcd_restore | default('') == etcd_cluster and not ansible_check_mode
+      vars:
+        etcd_auth_of_new_data: "{{ etcd_file.auth }}"
+      when: etcd_restore | default('') == etcd_cluster
 
     - name: Report that backup timers may be missing
       ansible.builtin.debug:
@@ -34,12 +36,7 @@
 - ansible.builtin.import_playbook: etcd-clients.yml
   when: groups['etcd_clients_due'] is defined
 
-- ansible.builtin.import_playbook: etcd-auth.yml
-  vars:
-    etcd_auth_optional: true
-    etcd_auth_logins_of: etcd_auth_due_logins
-    quorate_beyond_limit: false
-  when: groups.etcd_auth_due is defined
+- ansible.builtin.import_playbook: etcd-auth-due.yml
 
 - ansible.builtin.import_playbook: etcd-verify.yml
   when: groups['etcd_clients_due'] is defined and etcd_restore | default('') == etcd_cluster

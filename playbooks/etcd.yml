@@ -58,6 +58,8 @@
     - ansible.builtin.import_role:
         name: etcd_auth
         tasks_from: due
+      vars:
+        etcd_auth_of_new_data: "{{ false if etcd_new else none }}"
       when: (etcd_new or etcd_applies | default(false)) and etcd_rest == []
       tags: etcd_launch
 
@@ -89,12 +91,7 @@
         name: etcd_clients
         tasks_from: pgsql
 
-- ansible.builtin.import_playbook: etcd-auth.yml
-  vars:
-    etcd_auth_optional: true
-    etcd_auth_logins_of: etcd_auth_due_logins
-    quorate_beyond_limit: false
-  when: groups.etcd_auth_due is defined
+- ansible.builtin.import_playbook: etcd-auth-due.yml
   tags: etcd_launch
 
 - ansible.builtin.import_playbook: etcd-verify.yml

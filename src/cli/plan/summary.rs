@@ -127,11 +127,16 @@ impl Summary {
         let compacts =
             changes.iter().any(|item| item.module.ends_with("etcd_compact") && is_member(&item.key.host));
         let has_unknown = plan.with(ExpectedStatus::Unknown).next().is_some();
+        // members that are down have their keys, too
+        let has_data = !effects.members.is_empty()
+            || changes
+                .iter()
+                .any(|item| item.module.ends_with(quorate_host::VOLUME) && is_member(&item.key.host));
         let lost = if runs("etcd-restore.yml") {
             Some("EVERY WRITE SINCE THE SNAPSHOT")
         } else if runs("etcd-recover.yml") {
             Some("EVERY WRITE THAT THE SURVIVOR HAS NOT RECEIVED")
-        } else if effects.purged {
+        } else if effects.purged && has_data {
             Some("ALL KEYS: the cluster is purged, and its data is moved aside")
         } else if (effects.outage && !effects.stops.is_empty()) || (!plan.is_shipped && has_unknown) {
             Some("unknown: check the tasks below")

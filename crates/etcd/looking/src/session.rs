@@ -187,6 +187,14 @@ impl<'a> EtcdSession<'a> {
         }
     }
 
+    /// The same, to ask about users and authentication. A plan that has replaced the data cannot ask the present cluster.
+    pub async fn voter_with_users(&mut self) -> Result<(MemberClient, Observation), TaskFailure> {
+        if self.call.run.forecast.get().is_some_and(|plan| plan.replaces_data(self.cluster.name())) {
+            return Err(TaskFailure::action("the users of the new data are known only once it is in place"));
+        }
+        self.any_voter().await
+    }
+
     pub fn without_quorum(&self, seen: &Observation) -> TaskFailure {
         let line = seen.members_line(Instant::now());
         if let Some(why) = crate::reach::why_unknown(seen, self.reach.trouble.as_deref()) {

@@ -17,6 +17,14 @@
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
 
+- name: Read whether the data has authentication, for the rest of the plan
+  etcd_log:
+    data: "{{ etcd_data }}"
+    state: read
+  register: etcd_survivor
+  failed_when: false    # the store may be damaged
+  when: ansible_check_mode
+
 - name: Back up the data
   etcd_volume:
     action: copy

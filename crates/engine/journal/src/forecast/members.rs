@@ -57,6 +57,11 @@ impl Forecast {
         self.inner().members.push((cluster.to_owned(), change));
     }
 
+    /// Whether the plan has given a cluster other data by now.
+    pub fn replaces_data(&self, cluster: &str) -> bool {
+        self.inner().members.contains(&(cluster.to_owned(), MemberChange::Purged))
+    }
+
     /// Whether the plan changes a member list.
     pub fn changes_members(&self) -> bool {
         !self.inner().members.is_empty()

@@ -77,7 +77,7 @@ pub(super) async fn switch(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFa
 
 /// The facts, with the state of authentication. Only a plan may be about a cluster that does not exist yet.
 async fn with_auth(session: &mut EtcdSession<'_>, inspected: &Inspected) -> Result<Clients, TaskFailure> {
-    let seen = match session.any_voter().await {
+    let seen = match session.voter_with_users().await {
         Ok((_, seen)) => seen,
         Err(_) if session.call.check => return Ok(Clients::default()),
         Err(failure) => return Err(failure),

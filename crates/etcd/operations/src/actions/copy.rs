@@ -5,7 +5,7 @@
 
 use super::snapshot::{passphrase, stamp};
 use quorate_connect::{Blob, BlobSource, Link, OnDisk};
-use quorate_data::{alarms, bolt, revision};
+use quorate_data::{alarms, auth, bolt, revision};
 use quorate_looking::backups::{self, saved_at};
 use quorate_looking::context::cluster::Cluster;
 use quorate_looking::{EtcdCall, inventory};
@@ -63,7 +63,7 @@ pub(super) async fn copy(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         "changed" => false, "src" => path.display().to_string(), "size" => size as i64, "sha256" => hex(&opened.sha256),
         "encrypted" => plain.encrypted, "saved" => saved.unwrap_or_default(), "release" => release.unwrap_or_default(),
         "revision" => revision::read(from).ok(), "alarms" => alarms::read(&plain.file).ok().and_then(|it| serde_json::to_value(it).ok()).map(Value::from),
-        "members" => members, "peers" => peers, "store_size" => bolt::size(&plain.file).unwrap_or(size) as i64,
+        "auth" => auth::is_enabled(&plain.file).ok(), "members" => members, "peers" => peers, "store_size" => bolt::size(&plain.file).unwrap_or(size) as i64,
     };
     let Some(dest) = args.nonempty("dest") else {
         let settings = tokio::task::block_in_place(|| quorate_looking::patroni::saved::read(&plain.file));

@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 
 pub(super) async fn user(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
-    let (client, seen) = session.any_voter().await?;
+    let (client, seen) = session.voter_with_users().await?;
     let args = &session.args;
     let name = args.text("name");
     let has = client.user(name).await.map_err(to_failure)?;
@@ -154,7 +154,7 @@ fn prefix_end(prefix: &[u8]) -> Vec<u8> {
 pub(super) async fn role(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
     let wanted = wanted(&session.args)?;
-    let (client, _) = session.any_voter().await?;
+    let (client, _) = session.voter_with_users().await?;
     let args = &session.args;
     let name = args.text("name");
     let has = client.role(name).await.map_err(to_failure)?;
@@ -212,7 +212,7 @@ pub(super) async fn role(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
 
 pub(super) async fn auth(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     let mut session = EtcdSession::open(call).await?;
-    let (client, _) = session.any_voter().await?;
+    let (client, _) = session.voter_with_users().await?;
     let on = client.auth_status().await.map_err(to_failure)? == AuthState::Enabled;
     let wanted = session.args.text("state") == "enabled";
     if on == wanted {
@@ -257,7 +257,7 @@ pub(super) async fn auth(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     done.map_err(to_failure)?;
     if wanted {
         // a new client, because the first one could not log in while authentication was off
-        let (client, _) = session.any_voter().await?;
+        let (client, _) = session.voter_with_users().await?;
         client.users().await.map_err(|error| {
             TaskFailure::action(format!("authentication is on now, but the login as root fails: {error}"))
         })?;
