@@ -5,7 +5,7 @@
 use super::batch::Batch;
 use super::includes::IncludeRequest;
 use super::runner::Runner;
-use super::task::{PROJECTIONS, PlayEffect, TaskResult, registered, shown, with_newer_keys};
+use super::task::{PROJECTIONS, PlayEffect, TaskResult, registered, reported, with_newer_keys};
 use quorate_inventory::{HashBehaviour, combine_into};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::program::Step;
@@ -209,7 +209,7 @@ impl Runner {
             host: name.clone(),
             delegate: done.delegate.clone(),
             status: done.status,
-            result: Arc::new(shown(&done.result, no_log)),
+            result: Arc::new(reported(&done.result, no_log)),
             ignored: done.ignored,
             error: done.error.clone().filter(|_| !done.looped),
         };

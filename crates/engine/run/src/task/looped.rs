@@ -449,7 +449,7 @@ impl TaskExecution<'_> {
             host: self.host.clone(),
             delegate: attempt.delegate.clone(),
             status: attempt.status,
-            result: Arc::new(shown(&attempt.result, no_log)),
+            result: Arc::new(reported(&attempt.result, no_log)),
             ignored: attempt.ignored,
             error: self.chain(scope, attempt),
         };

@@ -14,11 +14,13 @@ mod looped;
 mod own_result;
 mod result;
 mod set_values;
+mod shown_diff;
 mod verdict;
 
 pub(super) use looped::with_newer_keys;
 pub use quorate_report::outcome::{PROJECTIONS, PlayEffect, RenderedInclude, TaskResult, registered};
 pub use result::{TaskFailure, connection_failure, shown};
+pub use shown_diff::reported;
 
 use super::actions::{self, ActionCall};
 use super::ahead::{self, JobSentSignal, LastJob, PipelinedTask};
@@ -420,7 +422,7 @@ impl TaskExecution<'_> {
                 host: self.host.clone(),
                 delegate: attempt.delegate.clone(),
                 status: attempt.status,
-                result: Arc::new(shown(&attempt.result, self.no_log(scope))),
+                result: Arc::new(reported(&attempt.result, self.no_log(scope))),
                 ignored: false,
                 error: None,
             };
