@@ -18,7 +18,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 QUORATE = Path(os.environ.get("QUORATE", Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "debug/quorate"))
 PAGES = {path.stem: path for path in [*ROOT.glob("docs/how-to/*.md"), ROOT / "docs/tutorial.md", ROOT / "README.md"]}
-WAIT = re.compile(r"^  waiting |; waiting up to |waits for the lock")
+# Whether PostgreSQL is paused for a member depends on the one that its Patroni has chosen.
+WAIT = re.compile(r"^  waiting |; waiting up to |waits for the lock|^ +PostgreSQL \S+: pause, while ")
 
 
 class Wrong(Exception):

@@ -9,9 +9,10 @@
   vars:
     pg_tls_texts: "{{ pg_issued }}"
     pg_patroni_text: null
+    has_rollback: &has_rollback "{{ etcd_cert | default('') in ['', 'renew'] and etcd_move_begun is not defined and pg_etcd_enabling is not defined }}"
   any_errors_fatal: true
   when:
-    - etcd_cert | default('') in ['', 'renew'] and etcd_move_begun is not defined and pg_etcd_enabling is not defined
+    - has_rollback
     - pg_cluster is defined and inventory_hostname == pg_speaker
 
 - name: Create the directory for certificates
@@ -22,7 +23,7 @@
     group: postgres
     mode: "0750"
 
-- name: Copy Patroni's key and certificates
+- name: Copy Patroni's key and certificates{{ '' if has_rollback else ', without a rollback' }}
   ansible.builtin.copy:
     src: "{{ pki_dir }}/{{ item.src }}"
     dest: "/etc/patroni/tls/{{ item.dest }}"
@@ -35,4 +36,6 @@
     - { src: ca.crt, dest: ca.crt, mode: "0644" }
   loop_control:
     label: "{{ item.dest }}"
+  vars:
+    has_rollback: *has_rollback
   register: pg_certs

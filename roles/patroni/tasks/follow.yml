@@ -8,6 +8,7 @@
     hosts: "{{ pg_hosts | select('in', ansible_play_hosts_all) | list }}"
     uses: "{{ pg_etcd_endpoints }}"
     restart: "{{ pg_follow_restart | default(false) }}"
+    rewritten: "{{ pg_hosts | map('extract', hostvars) | selectattr('pg_reconnects', 'defined') | map(attribute='inventory_hostname') | list }}"
     timeout: "{{ etcd_client_timeout | default(60) }}"
     required: "{{ etcd_client_ready | default(true) }}"
   register: pg_followed

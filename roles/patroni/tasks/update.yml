@@ -18,6 +18,11 @@
     backslash: '\'
   register: pg_conf
 
+- name: Record that Patroni would restart, since a plan does not write its file
+  ansible.builtin.set_fact:
+    pg_reconnects: true
+  when: ansible_check_mode and pg_conf is changed
+
 - ansible.builtin.import_tasks: login.yml
 
 - ansible.builtin.import_tasks: reload.yml

@@ -14,7 +14,7 @@ use quorate_looking::reach::ClusterConnections;
 use quorate_planner::clients::PauseOwner;
 use quorate_planner::command::REFRESH;
 use quorate_report::Event;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -38,6 +38,8 @@ pub struct Watched(Mutex<State>);
 #[derive(Default)]
 struct State {
     pauses: BTreeMap<Name, (Arc<Pause>, JoinHandle<()>)>,
+    /// What a plan has said about the clusters.
+    foreseen: BTreeSet<String>,
 }
 
 /// A pause that this run has made.
@@ -77,6 +79,11 @@ impl Watched {
         let state = self.state();
         let (pause, _) = state.pauses.get(&(etcd.into(), prefix.into()))?;
         Some(pause.instances.iter().filter(|it| it.primary).cloned().collect())
+    }
+
+    /// Whether a plan says this for the first time. It changes nothing, so each later task finds the same to do.
+    pub fn foresee(&self, line: &str) -> bool {
+        self.state().foreseen.insert(line.to_owned())
     }
 
     /// Stops watching a pause, and returns whether there was one.

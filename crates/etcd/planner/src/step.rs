@@ -323,7 +323,7 @@ impl fmt::Display for Step {
                 hosts.join(", ")
             ),
             Self::Install { .. } => write!(f, "install the new release on {hosts}"),
-            Self::Upgrade(_) => write!(f, "restart {hosts} with the new release"),
+            Self::Upgrade(_) => write!(f, "restart {hosts} with the new release, without a rollback"),
             Self::Pack(_) => write!(f, "stop {hosts}, and copy its data to the controller"),
             Self::Unpack { .. } => write!(f, "copy the data to {hosts}, and change the member's address"),
             Self::Arrive(_) => write!(f, "start the moved member on {hosts}"),

@@ -186,6 +186,7 @@ pub static SPECS: &[Spec] = &[
         Param::str("member").doc("For `paused`: the host whose member stops next. Only clusters whose primary would notice are paused, and if that is enough, only until the member has stopped."),
         Param::new("snapshot", ParamType::Dict).doc("For `restored`: the result of `etcd_snapshot_copy`."),
         Param::bool("adopt").default_bool(false).doc("For `working`: whether to also restart Patronis and vip-managers that `pgsql.yml` has not set up, and to set the endpoints in their configuration if it has other members than `uses`."),
+        Param::list("rewritten", ParamType::Str).doc("For `working` in check mode: the hosts whose Patronis would have got other settings for etcd."),
         Param::list("uses", ParamType::Str).doc("For `working`: the members that stay in the cluster, as `host:port`. The module fails if a Patroni knows only other members."),
         Param::bool("restart").default_bool(false).doc("For `working`: whether to restart all running Patronis and vip-managers. For `configured`: whether vip-manager also restarts if only its settings for etcd differ."),
         Param::bool("optional").default_bool(false).doc("For `paused`: whether to only warn if the pause fails, unless an expired login would make a primary step down: with authentication on, etcd 3.6 or later, and Patroni before 4.1.1."),

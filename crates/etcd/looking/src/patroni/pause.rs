@@ -60,6 +60,15 @@ pub async fn look(context: &EtcdContext, before: &Instance) -> Sight {
     }
 }
 
+/// The primary with this `name` that a host which was not read may have, in the cluster of another instance.
+pub fn unread_primary(other: &Instance, host: &str, name: &str) -> Instance {
+    let mut instance = other.clone();
+    instance.advertised.clear();
+    (instance.facts.host, instance.facts.name) = (host.to_owned(), name.to_owned());
+    (instance.facts.state, instance.facts.primary) = (UnitState::Unreachable, true);
+    instance
+}
+
 /// A primary that keeps a pause from ending.
 pub struct Holder {
     pub host: String,

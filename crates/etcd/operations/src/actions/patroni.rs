@@ -31,14 +31,14 @@ use futures::future::join_all;
 use quorate_guard::Guard;
 use quorate_looking::context::arguments::checked;
 use quorate_looking::context::cluster::{EtcdContext, flag, text, value};
-use quorate_looking::patroni::host::{self, Instance};
+use quorate_looking::patroni::host::{self, Instance, Survey};
 use quorate_looking::patroni::keys::{self, Store};
 use quorate_looking::patroni::saved::Saved;
 use quorate_looking::session::{EtcdSession, PAUSE, message};
 use quorate_looking::{EtcdCall, clients};
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, needs_pause, next_restart};
-use quorate_planner::clients::{Api, ClusterKeys, MemberKey, UnitState, auth, operations};
+use quorate_planner::clients::{Api, ClusterKeys, MemberKey, Seen, UnitState, auth, operations};
 use quorate_planner::command::{REFRESH, STATUS};
 use quorate_run::task::TaskFailure;
 use quorate_value::quote::shell;
@@ -90,6 +90,7 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
         endpoints: args.strings("uses").iter().map(|it| pair(it)).collect(),
         store: Store::new(session),
         armed: None,
+        unread: None,
         changes: Vec::new(),
         restarted: Vec::new(),
         warnings: Vec::new(),
@@ -165,6 +166,8 @@ struct Work<'a> {
     endpoints: Vec<String>,
     /// When the timers that end the pause were set.
     armed: Option<Instant>,
+    /// A host that was not read, and whose Patroni the inventory does not name.
+    unread: Option<String>,
     changes: Vec<String>,
     /// For the line of a tag: each with `service` and `host`.
     restarted: Vec<Value>,
@@ -189,16 +192,20 @@ impl Work<'_> {
     async fn find(&mut self, hosts: &[String], required: bool) -> Result<Vec<Instance>, TaskFailure> {
         let mut found = Vec::new();
         for (host, answer) in
-            hosts.iter().zip(join_all(hosts.iter().map(|it| Instance::inspect(&self.context, it))).await)
+            hosts.iter().zip(join_all(hosts.iter().map(|it| Survey::of(&self.context, it))).await)
         {
-            match answer.map_err(|error| host::cannot_inspect(host, &error)) {
-                Ok(instances) => found.extend(instances),
+            let survey = match answer.map_err(|error| host::cannot_inspect(host, &error)) {
+                Ok(survey) => survey,
                 Err(failure) if required => return Err(failure),
                 Err(failure) => {
                     self.warnings.push(message(&failure));
-                    found.extend(Instance::of_inventory(&self.context, host));
+                    Survey::of_silent(&self.context, host)
                 }
+            };
+            if survey.unknown.iter().any(|it| matches!(it, Seen::Nothing)) {
+                self.unread = Some(host.clone());
             }
+            found.extend(survey.instances);
         }
         Ok(found)
     }
@@ -362,6 +369,7 @@ impl Work<'_> {
             return Ok(());
         }
         self.changes.push(format!("switch the primary of {} away from {}", primary.scope(), primary.host));
+        self.announce(primary, &format!("switchover from {}", primary.host));
         if self.call.check {
             return Ok(());
         }
@@ -443,12 +451,19 @@ impl Work<'_> {
         }
     }
 
+    /// Whether a plan would have given a Patroni other settings for etcd. It writes no file.
+    fn would_reconnect(&self, instance: &Instance) -> bool {
+        self.call.check && self.store.session.args.strings("rewritten").contains(&instance.host)
+    }
+
     /// Why a Patroni has to restart even if it works now.
     fn outdated(&self, instance: &Instance, history: &str, keys: &ClusterKeys) -> Option<&'static str> {
         match () {
             () if !instance.runs() || !self.may_restart(instance) => None,
             () if self.restart => Some("its login or its view of etcd may be outdated"),
-            () if !instance.knows_config && self.writes_file_of(instance) => {
+            () if !instance.knows_config && self.writes_file_of(instance)
+                || self.would_reconnect(instance) =>
+            {
                 Some("it has started with other endpoints or another login")
             }
             () if instance.history.as_ref().is_some_and(|known| known != history) => {
@@ -483,8 +498,15 @@ impl Work<'_> {
                 it.observe(&keys);
             }
             if self.call.check {
-                let due = watched.iter().zip(&progress).filter_map(|(it, now)| Some((&it.host, now.due()?)));
-                self.changes.extend(due.map(|(host, why)| format!("restart Patroni on {host}: {why}")));
+                let mut due: Vec<usize> = (0..watched.len()).collect();
+                due.sort_by_key(|at| watched[*at].primary);
+                for (at, why) in due.into_iter().filter_map(|at| Some((at, progress[at].due()?))) {
+                    if keys.pause().is_none() && needs_pause(&progress, at, &keys) {
+                        self.announce(watched[at], "pause");
+                    }
+                    self.announce_restart(watched[at], why);
+                    self.changes.push(format!("restart Patroni on {}: {why}", watched[at].host));
+                }
                 return Ok(());
             }
             if let Some((at, why)) = next_restart(&progress, &keys) {
@@ -500,6 +522,7 @@ impl Work<'_> {
                     // Patroni disarms its watchdog when it sees the pause
                     self.wait_for_pause(instances).await?;
                 }
+                self.announce_restart(instance, why);
                 instance.restart_patroni(&self.context).await?;
                 progress[at].restarted(&keys);
                 self.changes.push(format!("restarted Patroni on {}: {why}", instance.host));
@@ -539,6 +562,7 @@ impl Work<'_> {
 
         let now = instance.again(&self.context).await?;
         if now.reaches(&self.store.known(), &now.connections, &urls) {
+            self.announce_restart(instance, "it has chosen a learner");
             instance.restart_patroni(&self.context).await?;
         }
         Ok(())
@@ -653,6 +677,20 @@ impl Work<'_> {
 
     async fn inspect_again(&self, instances: Vec<Instance>) -> Result<Vec<Instance>, TaskFailure> {
         join_all(instances.iter().map(|it| it.again(&self.context))).await.into_iter().collect()
+    }
+
+    /// Prints what happens to a PostgreSQL cluster, or would in a plan. The name of a task does not show that.
+    fn announce(&self, instance: &Instance, what: &str) {
+        let line = format!("  PostgreSQL {}: {what}", instance.scope());
+        // with a saved plan, each task runs in check mode first, and then again
+        if !self.call.check || self.call.run.saved_plan.get().is_none() && self.guard.postgres.foresee(&line)
+        {
+            self.call.run.emit(quorate_report::Event::Progress(line));
+        }
+    }
+
+    fn announce_restart(&self, instance: &Instance, why: &str) {
+        self.announce(instance, &format!("restart of Patroni on {}, since {why}", instance.host));
     }
 
     /// Prints a warning at once, and not with the result.

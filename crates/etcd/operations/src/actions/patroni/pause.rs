@@ -6,7 +6,7 @@ use super::Work;
 use quorate_etcd::{IdleConnection, MemberCondition};
 use quorate_guard::watch::Pause;
 use quorate_looking::patroni::host::Instance;
-use quorate_looking::patroni::pause::{Holder, holder, remove_timers, set_timers, unseen};
+use quorate_looking::patroni::pause::{Holder, holder, remove_timers, set_timers, unread_primary, unseen};
 use quorate_looking::session::{PAUSE, message};
 use quorate_planner::clients::pause::{Need, Stop, need};
 use quorate_planner::clients::progress::{Progress, Verdict};
@@ -31,7 +31,11 @@ impl Work<'_> {
         let held = async {
             let waits = member.is_some() && !self.call.check;
             // a pause would keep a primary that has just died from being replaced
-            if waits || !self.call.check && instances.iter().any(|it| it.state == UnitState::Unreachable) {
+            if waits
+                || !self.call.check
+                    && (self.unread.is_some()
+                        || instances.iter().any(|it| it.state == UnitState::Unreachable))
+            {
                 self.wait_for_failover(instances, true).await?;
             }
             self.pause_and_wait(instances, member).await?;
@@ -103,6 +107,9 @@ impl Work<'_> {
             self.changes.push(format!("pause {}", instances[0].prefix));
         }
         if self.call.check {
+            if keys.pause().is_none() {
+                self.announce(&instances[0], &pause_words(member));
+            }
             return Ok(());
         }
         let reach = &self.store.session.reach;
@@ -181,6 +188,9 @@ impl Work<'_> {
             self.armed = Some(Instant::now());
         }
         self.store.set_pause(prefix, true).await?;
+        if keys.pause().is_none() {
+            self.announce(&instances[0], &pause_words(member));
+        }
         let pause = Pause {
             context: self.context.clone(),
             reach: self.store.session.reach.clone(),
@@ -279,6 +289,13 @@ impl Work<'_> {
                 all.push(before);
             }
         }
+
+        let leader = keys.leader.as_ref().map(|key| key.name.as_str());
+        if let Some(host) = &self.unread
+            && leader.map_or(is_lost, |name| !all.iter().any(|it| it.name == name))
+        {
+            all.push(unread_primary(&instances[0], host, leader.unwrap_or_default()));
+        }
         all
     }
 
@@ -313,6 +330,10 @@ impl Work<'_> {
         };
         self.warnings.push(format!("PostgreSQL cluster {prefix} stays paused, and has no failover: {why}"));
     }
+}
+
+fn pause_words(member: Option<&str>) -> String {
+    member.map_or_else(|| "pause".to_owned(), |host| format!("pause, while the member on {host} stops"))
 }
 
 /// Whether the cluster is paused, and a playbook has done so.

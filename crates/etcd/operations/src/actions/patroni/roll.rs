@@ -28,6 +28,8 @@ use std::time::{Duration, Instant};
 /// The time in which a restarted vip-manager has to work. Clients are without their address meanwhile.
 const VIP_LIMIT: Duration = Duration::from_secs(20);
 
+const RECONNECTS: &str = "its settings for etcd have changed";
+
 /// Which version of its files a host gets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
@@ -100,7 +102,9 @@ impl Work<'_> {
         if !self.warnings.is_empty() {
             result.insert("warnings", self.warnings.drain(..).map(Value::from).collect::<Value>());
         }
-        if !self.call.check {
+        if self.call.check {
+            Box::pin(self.foresee(&changes)).await?;
+        } else {
             let outcome = Box::pin(self.carry_out(&roll, &changes)).await;
             // also if it has failed, since a pause may stay
             for warning in std::mem::take(&mut self.warnings) {
@@ -113,6 +117,25 @@ impl Work<'_> {
         }
         result.insert("changes", self.changes.iter().map(Value::from).collect::<Value>());
         Ok(result)
+    }
+
+    /// Names the restarts of Patroni in a plan.
+    async fn foresee(&mut self, changes: &[Change]) -> Result<(), TaskFailure> {
+        let mut instances = Vec::new();
+        for change in changes.iter().filter(|it| it.connection.is_some()) {
+            instances.push(self.instance(&change.host).await?);
+        }
+        if instances.is_empty() {
+            return Ok(());
+        }
+
+        // A cluster that does not answer is left to the run.
+        if let Err(failure) =
+            self.restart_patronis(&instances, vec![Some(RECONNECTS); instances.len()], false).await
+        {
+            self.warn(message(&failure));
+        }
+        Ok(())
     }
 
     async fn carry_out(&mut self, roll: &Roll, changes: &[Change]) -> Result<(), TaskFailure> {
@@ -244,6 +267,7 @@ impl Work<'_> {
         }
 
         let limit = if starts {
+            self.announce_restart(&instance, "it or its PostgreSQL is not running");
             instance.restart_patroni(&self.context).await.map_err(|it| message(&it))?;
             let seconds = value(self.call.scope, "pg_launch_timeout").and_then(|it| it.as_int());
             seconds.map_or(self.timeout, |it| Duration::from_secs(it.unsigned_abs()))
@@ -344,13 +368,14 @@ impl Work<'_> {
             let mut now = self.instance(&earlier.host).await.map_err(|it| message(&it))?;
             let has_exited = !now.runs();
             if has_exited {
+                self.announce_restart(&now, "it has exited");
                 now.restart_patroni(&self.context).await.map_err(|it| message(&it))?;
                 now = self.instance(&earlier.host).await.map_err(|it| message(&it))?;
             }
 
             let is_untouched = now.process == earlier.process && earlier.knows_config;
             let has_them = has_exited || is_untouched && Settings::of(&earlier.text) == Settings::of(text);
-            outdated.push((!has_them).then_some("its settings for etcd have changed"));
+            outdated.push((!has_them).then_some(RECONNECTS));
             instances.push(now);
         }
 
