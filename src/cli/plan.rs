@@ -125,7 +125,7 @@ fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
 
 /// Prints the plan, saves it if that is asked for, and returns the exit status.
 fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError> {
-    let DryRun { recording, items, quorum, summary, status: failed, .. } = dry;
+    let DryRun { recording, items, quorum, summary, status: failed, unapplied, .. } = dry;
     let record = recording.record();
     let is_shipped = is_shipped(&args.playbooks);
     let detail = match (args.brief || args.as_shell, args.shape.verbose) {
@@ -141,7 +141,8 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
     };
     let is_short = is_shipped && failed == 0 && args.shape.verbose == 0 && summary.only_creates();
     let list = if is_short { tasks.of_new_cluster() } else { tasks.text() };
-    let text = || show(&record, &(summary.text(is_shipped) + &list), &tasks, &failures);
+    let text =
+        || show(&record, &(summary.text(is_shipped) + &list), &tasks, &failures) + &unapplied.join("\n");
     if args.as_shell && failed != 0 {
         // the script would end in the middle, and leave the hosts half changed
         let why = format!("{}\nno script was printed, because the run would fail", text().trim_end());
@@ -152,7 +153,7 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
         return Ok(failed);
     }
     if args.json {
-        display::out_with_secrets(&json(&record, &summary, &tasks));
+        display::out_with_secrets(&json(&record, &summary, &tasks, &unapplied));
     } else {
         display::out(text().trim_end());
         if !quorum.is_empty() && !is_short {
@@ -171,7 +172,7 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
         print(&format!("\nplan saved; `{}` makes these changes and no others", apply_command(args, path)));
     }
     Ok(match failed {
-        0 if tasks.count() > 0 && args.exit_code => status::CHANGES_PENDING,
+        0 if (tasks.count() > 0 || !unapplied.is_empty()) && args.exit_code => status::CHANGES_PENDING,
         code => code,
     })
 }
@@ -209,6 +210,8 @@ pub(super) struct DryRun {
     summary: Summary,
     /// The variables (`NAME=VALUE …`) that confirm changes which the playbooks have only shown.
     confirm: Vec<String>,
+    /// Lines about edits of the inventory that only `pgsql.yml` applies.
+    unapplied: Vec<String>,
 }
 
 /// Runs the playbooks in check mode, and collects what they would change.
@@ -271,7 +274,8 @@ pub(super) fn dry_run(
             return Err(super::play::no_host_matches(project));
         }
         let quorum = forecast.clusters().iter().flat_map(quorate_journal::forecast::quorum).collect();
-        Ok(DryRun { recording, items, status, quorum, summary, confirm })
+        let unapplied = run.etcd.memory.unapplied.lock().await.iter().cloned().collect();
+        Ok(DryRun { recording, items, status, quorum, summary, confirm, unapplied })
     });
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
     found
@@ -453,12 +457,14 @@ fn show(run: &RunRecord, body: &str, tasks: &PlannedTasks, failures: &str) -> St
 }
 
 /// The plan as a JSON document.
-fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks) -> String {
+fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks, not_applied: &[String]) -> String {
     #[derive(serde::Serialize)]
     struct Document<'a> {
         format: u32,
         playbooks: &'a [String],
         outcome: &'a str,
+        #[serde(skip_serializing_if = "<[_]>::is_empty")]
+        not_applied: &'a [String],
         #[serde(flatten)]
         summary: &'a Summary,
         #[serde(flatten)]
@@ -472,7 +478,8 @@ fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks) -> String {
         _ => "changes",
     };
     let (playbooks, failures, warnings) = (&run.playbooks, &summary.failures, &run.warnings);
-    let document = Document { format: FORMAT, playbooks, outcome, summary, tasks, failures, warnings };
+    let document =
+        Document { format: FORMAT, not_applied, playbooks, outcome, summary, tasks, failures, warnings };
     let mut value =
         serde_json::to_value(document).unwrap_or_else(|error| unreachable!("plain data: {error}"));
     mask(&mut value);

@@ -133,3 +133,101 @@ tests:
           - { labels: '{alertname="EtcdBackupIsLate"}', value: 1 }
           - { labels: '{alertname="EtcdBackupFails"}', value: 1 }
           - { labels: '{alertname="EtcdHasOtherData"}', value: 2 }
+  - name: a database that works
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_standby_leader{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'patroni_replica{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_postgres_streaming{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_is_paused{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'postgres_virtual_ip_up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Postgres.*", alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: []
+  - name: a standby cluster with Patroni 2
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+      - { series: 'patroni_master{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'patroni_master{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_standby_leader{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'patroni_replica{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_is_paused{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'postgres_virtual_ip_up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Postgres.*", alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: []
+  - name: the primary is gone, and its replica does not take over
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_replica{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_postgres_streaming{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'postgres_virtual_ip_up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Postgres.*", alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: [{ labels: '{alertname="PostgresNoPrimary"}', value: 1 }, { labels: '{alertname="PostgresReplicaMissing"}', value: 1 }]
+  - name: two primaries
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_standby_leader{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'patroni_replica{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_postgres_streaming{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_is_paused{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'postgres_virtual_ip_up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Postgres.*", alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: [{ labels: '{alertname="PostgresTwoPrimaries"}', value: 1 }]
+  - name: a replica does not stream
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_standby_leader{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'patroni_replica{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_postgres_streaming{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_is_paused{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'postgres_virtual_ip_up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Postgres.*", alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: [{ labels: '{alertname="PostgresReplicaMissing"}', value: 1 }]
+  - name: a pause, and a lost virtual IP
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'patroni_primary{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "0x60" }
+      - { series: 'patroni_standby_leader{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "0x60" }
+      - { series: 'patroni_replica{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_postgres_streaming{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-2"}', values: "1x60" }
+      - { series: 'patroni_is_paused{job="etcd_patroni", cls="db", prefix="/pg/db/", ins="db-1"}', values: "1x60" }
+      - { series: 'postgres_virtual_ip_up{job="etcd_patroni", cls="db", vip="10.0.0.2"}', values: "0x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Postgres.*", alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: [{ labels: '{alertname="PostgresPaused"}', value: 1 }, { labels: '{alertname="PostgresVirtualIpLost"}', value: 1 }]

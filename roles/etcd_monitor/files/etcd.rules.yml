@@ -168,3 +168,61 @@ groups:
           summary: "the last test restore of a snapshot of etcd cluster {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago"
           description: It is unknown whether the newest snapshots can be restored.
           action: "quorate backup --test"
+
+  # The job etcd_patroni scrapes the REST API of each Patroni. Its labels are cls (the scope), prefix (of its keys) and ins (the instance).
+  - name: patroni
+    rules:
+      # Before Patroni 3.0, the metric of a primary has the name patroni_master.
+      - record: ins:patroni_primary
+        expr: max by (cls, prefix, ins) ({__name__=~"patroni_(primary|master)", job="etcd_patroni"})
+      # A failover takes up to ttl, which is 30 s by default.
+      - alert: PostgresNoPrimary
+        expr: |
+          count by (cls, prefix) (up{job="etcd_patroni", ins!=""})
+          unless on (cls, prefix) (ins:patroni_primary == 1 or patroni_standby_leader{job="etcd_patroni"} == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "PostgreSQL cluster {{ $labels.cls }} has no primary"
+          description: No Patroni of it reports a primary, so applications probably cannot write.
+          action: "quorate doctor names the cause"
+      - alert: PostgresTwoPrimaries
+        expr: sum by (cls, prefix) (ins:patroni_primary) > 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "PostgreSQL cluster {{ $labels.cls }} has more than one primary"
+          description: Writes that go to the wrong one will be lost.
+          action: "quorate status names the one to stop, with the command"
+      # Patroni reports whether a replica streams since 3.0.4. Before, a replica counts if it runs.
+      - alert: PostgresReplicaMissing
+        expr: |
+          up{job="etcd_patroni", ins!=""}
+          unless on (cls, prefix, ins) (
+            ins:patroni_primary == 1 or patroni_standby_leader{job="etcd_patroni"} == 1
+            or (patroni_replica{job="etcd_patroni"} == 1 unless patroni_postgres_streaming{job="etcd_patroni"} == 0)
+          )
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.ins }} of PostgreSQL cluster {{ $labels.cls }} is neither a primary nor a replica that streams"
+          description: The cluster has one instance fewer that can take over.
+          action: "quorate doctor names the cause. If the host is new: quorate play pgsql.yml"
+      # Operations of Quorate pause a cluster for a short time.
+      - alert: PostgresPaused
+        expr: max by (cls, prefix) (patroni_is_paused{job="etcd_patroni"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "PostgreSQL cluster {{ $labels.cls }} is paused"
+          description: It has no failover.
+          action: "quorate status shows who has paused it, and how to end the pause"
+      # Also if the probe itself fails.
+      - alert: PostgresVirtualIpLost
+        expr: up{job="etcd_patroni", vip!=""} unless postgres_virtual_ip_up{job="etcd_patroni"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "no host answers at {{ $labels.vip }}, the virtual IP of PostgreSQL cluster {{ $labels.cls }}"
+          description: Applications that connect to this address cannot reach the database.
+          action: "quorate status shows each vip-manager, and the command that helps"

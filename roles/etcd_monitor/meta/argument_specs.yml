@@ -2,7 +2,7 @@ argument_specs:
   main:
     short_description: Set up Prometheus for etcd clusters
     description:
-      - Installs a certificate, a scrape job and alert rules. Prometheus has to be installed already.
+      - Installs a certificate, scrape jobs and alert rules, also for Patroni and its virtual IPs. Prometheus has to be installed already.
     options:
       etcd_monitor_config:
         type: path
@@ -16,6 +16,10 @@ argument_specs:
         type: str
         default: prometheus
         description: Group that may read the key of the certificate.
+      etcd_monitor_probe_port:
+        type: int
+        default: 2382
+        description: Port on 127.0.0.1 at which Prometheus asks whether a virtual IP answers.
       etcd_monitor_dashboards:
         type: str
         default: ""

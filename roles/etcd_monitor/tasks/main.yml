@@ -22,6 +22,8 @@
 
 - ansible.builtin.import_tasks: certificate.yml
 
+- ansible.builtin.import_tasks: databases.yml
+
 - name: Copy the alert rules
   ansible.builtin.copy:
     src: etcd.rules.yml
@@ -44,7 +46,7 @@
   register: etcd_monitor_loads
 
 # An existing job with the name `etcd` is not changed.
-- name: Add the scrape job for etcd
+- name: Add the scrape jobs for etcd and Patroni
   ansible.builtin.blockinfile:
     path: "{{ etcd_monitor_config }}"
     marker: "# {mark} job for etcd, by etcd-monitor.yml"

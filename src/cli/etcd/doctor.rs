@@ -32,7 +32,7 @@ use std::time::Duration;
     after_help = "Exit status: 0 no problem was found (there may be advice), 10 there are findings, 4 no host could be examined, 1 the hosts have no etcd.\n\nExamples:\n  quorate doctor db1.example.com\n  quorate doctor admin@10.10.10.10 --report etcd.html\n  quorate doctor --statefulset milvus/milvus-etcd\n  quorate doctor --seconds 60       # in a project, for a problem that comes and goes\n\nOne host is enough, also if no member runs: the others are found from there. The login needs root, or sudo."
 )]
 struct Args {
-    /// Hosts with a member, or clusters of the project. Default: all clusters of the project
+    /// Hosts with a member or a Patroni, or clusters of the project. Default: all clusters of the project
     #[arg(value_name = "HOST", value_delimiter = ',')]
     hosts: Vec<String>,
     /// The same, as the other commands take it
@@ -169,7 +169,7 @@ async fn examine_all(
     let work = async {
         let configured = configured(args, project, context)?;
         if configured.is_empty() {
-            let mut groups = discovery::from_hosts(context, &args.hosts).await?;
+            let mut groups = discovery::from_any_hosts(context, &args.hosts).await?;
             if let Some(peer) = &args.peer_url {
                 groups = vec![super::import::choose(groups, Some(peer)).map_err(CommandError::start)?];
             }

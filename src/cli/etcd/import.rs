@@ -220,12 +220,14 @@ pub(super) fn examine(
         let run = common::silent_run(&project);
         let context = clusters::context(&run);
         let examined = async {
-            let mut groups = discovery::from_hosts(&context, &hosts).await?;
+            let mut groups = discovery::from_any_hosts(&context, &hosts).await?;
             let is_named = |group: &Group| group.members.iter().any(|it| named.contains(&it.host.name));
             if groups.iter().any(is_named) {
                 groups.retain(is_named);
             }
-            describe(groups, wanted, &discovery::without_ports(&hosts)).await.map_err(CommandError::start)
+            describe(&context, groups, wanted, &discovery::without_ports(&hosts))
+                .await
+                .map_err(CommandError::start)
         };
         let examined = examined.await;
         run.pool.close().await;
@@ -250,7 +252,12 @@ pub(super) fn clusters_on(
             let mut found = Vec::new();
             for group in groups {
                 let wanted = Wanted { hosts, earlier: &[], peer: None, cluster: None, keys: None };
-                found.push(describe(vec![group], wanted, hosts).await.map_err(CommandError::start)?.0);
+                found.push(
+                    describe(&clusters::context(&run), vec![group], wanted, hosts)
+                        .await
+                        .map_err(CommandError::start)?
+                        .0,
+                );
             }
             Ok(found)
         };
@@ -272,6 +279,7 @@ impl From<NothingFound> for CommandError {
 }
 
 async fn describe(
+    context: &quorate_looking::context::cluster::EtcdContext,
     groups: Vec<Group>,
     wanted: Wanted<'_>,
     named: &[String],
@@ -309,6 +317,10 @@ async fn describe(
         instances.extend(Instance::all(&host.name, &clients).unwrap_or_default());
         let server = host.run("etcd_apiserver", dict! {"state" => "read"}, PATIENCE).await;
         site.api_servers.extend(server.is_ok_and(|it| it.contains_key("state")).then(|| host.name.clone()));
+    }
+    // A Patroni that is stopped, or uses the v2 API, has no key that would name its host.
+    for host in &group.idle {
+        instances.extend(Instance::inspect(context, host).await.unwrap_or_default());
     }
     site.patronis = patroni::hosts(instances, &members, &best.client().to_string(), &access).await;
     // without the cluster's CA, Quorate cannot issue certificates, so it must keep the members as they are

@@ -1,5 +1,6 @@
 //! All that is known about one cluster: the input of the rules.
 
+use quorate_planner::clients::service::Service;
 use quorate_planner::facts::{Health, MemberReport, Process};
 use quorate_planner::{Advice, Cure, Due, Facts, Inventory, Reason};
 use serde::{Deserialize, Serialize};
@@ -26,6 +27,8 @@ pub struct Cluster {
     pub inventory: Inventory,
     /// Where operations run.
     pub project: Project,
+    /// Whether its clients are served.
+    pub service: Service,
     /// What is wrong with its clients.
     pub clients: Vec<quorate_planner::clients::Fault>,
     /// What a later fault would do to them.
@@ -51,6 +54,7 @@ impl Default for Cluster {
             facts: Facts::default(),
             inventory: Inventory::default(),
             project: Project::default(),
+            service: Service::default(),
             clients: Vec::new(),
             risks: Vec::new(),
             traces: Vec::new(),

@@ -1,5 +1,6 @@
 //! The result for one cluster, with the fields of `quorate doctor --json`.
 
+use quorate_planner::clients::service::Service;
 use quorate_planner::facts::{Health, Process};
 use serde::Serialize;
 
@@ -16,6 +17,8 @@ use quorate_planner::Kind;
 #[derive(Debug, Clone, Serialize)]
 pub struct Diagnosis {
     pub(crate) cluster: String,
+    #[serde(flatten)]
+    pub(crate) service: Service,
     pub(crate) quorum: bool,
     pub(crate) voters: usize,
     pub(crate) healthy: usize,
@@ -60,6 +63,7 @@ pub fn diagnose(cluster: &Cluster) -> Diagnosis {
         voters.clone().filter(|it| matches!(it.health, Health::Healthy | Health::Behind(_))).count();
     Diagnosis {
         cluster: one_line(&cluster.inventory.cluster),
+        service: cluster.service.clone(),
         quorum: cluster.facts.has_quorum(),
         voters: voters.count(),
         healthy,

@@ -51,11 +51,12 @@ fn cluster(diagnosis: &Diagnosis) -> String {
         elections(&diagnosis.elections),
     ];
     format!(
-        "<header class=\"{}\"><h1>{}: {}</h1><p>{}</p></header>{}<h2>Members</h2><div class=\"scroll\"><table>{}</table></div>\
+        "<header class=\"{}\"><h1>{}: {}</h1>{}<p>{}</p></header>{}<h2>Members</h2><div class=\"scroll\"><table>{}</table></div>\
          <h2>Measurements</h2><div class=\"charts\">{}</div>{}{}",
         first.map_or("good", class),
         escape(&diagnosis.cluster),
         diagnosis.summary(),
+        join(diagnosis.service.lines().iter().map(|(line, _)| format!("<p>{}</p>", escape(line)))),
         match diagnosis.findings.len() {
             0 => diagnosis.all_clear(),
             1 => "1 finding".to_owned(),

@@ -19,7 +19,11 @@ pub enum Emphasis {
 pub fn text(diagnosis: &Diagnosis, paint: &dyn Fn(Emphasis, &str) -> String) -> String {
     let emphasis = |it: &Written| if it.kind <= Kind::Slow { Emphasis::Urgent } else { Emphasis::Warning };
     let head = format!("{}: {}", diagnosis.cluster, diagnosis.summary());
-    let mut lines = vec![paint(diagnosis.findings.first().map_or(Emphasis::Good, emphasis), &head)];
+    let served = |(line, is_well): (String, bool)| {
+        paint(if is_well { Emphasis::Good } else { Emphasis::Urgent }, &one_line(&line))
+    };
+    let mut lines: Vec<String> = diagnosis.service.lines().into_iter().map(served).collect();
+    lines.push(paint(diagnosis.findings.first().map_or(Emphasis::Good, emphasis), &head));
     let table = diagnosis.table();
     let width = |at: usize| table.iter().map(|row| row[at].chars().count()).max().unwrap_or(0);
     for row in table.iter().filter(|_| table.len() > 1) {

@@ -18,6 +18,7 @@ mod reboot;
 mod review;
 pub mod script;
 pub mod secrets;
+mod targets;
 mod traces;
 mod verify;
 mod watches;
@@ -31,7 +32,7 @@ pub use review::review;
 
 use crate::context::cluster::{Cluster, EtcdContext, expression, flag, text, value};
 use crate::patroni::host::{Instance, Survey};
-use crate::patroni::keys;
+use crate::patroni::{edits, keys};
 use crate::pigsty::Checkout;
 use crate::reach::ClusterConnections;
 use futures::future::join_all;
@@ -42,7 +43,9 @@ use quorate_host::Question;
 use quorate_planner::clients::auth::AuthFacts;
 use quorate_planner::clients::endpoints::{ClientEndpoint, Keeper, is_loopback, name};
 use quorate_planner::clients::kubernetes::ApiServer;
-use quorate_planner::clients::{Clients, Owner, Patroni, Seen, Timer, Unknown, Unlisted, WantedClients};
+use quorate_planner::clients::{
+    Clients, Owner, Patroni, Seen, Timer, Unknown, Unlisted, WantedClients, WantedPatroni,
+};
 use quorate_value::{Value, str_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -63,10 +66,10 @@ pub fn keeper(context: &EtcdContext, host: &str, file: &str) -> Keeper {
         None if Checkout::is_used(context) => Keeper::Quorate,
         Some("etcdctl.sh") if !flag(&context.scope(host), "etcd_keep") => Keeper::Quorate,
         Some(_) => Keeper::Owner,
-        None => match all_client_hosts(context).iter().find(|it| it.name == host).map(|it| it.owner) {
-            Some(Owner::Quorate | Owner::Imported) => Keeper::Quorate,
-            Some(Owner::Project) => Keeper::Owner,
-            Some(Owner::Unlisted) | None => Keeper::Unlisted,
+        None => match hosts::owner(context, host) {
+            Owner::Quorate | Owner::Imported => Keeper::Quorate,
+            Owner::Project => Keeper::Owner,
+            Owner::Unlisted => Keeper::Unlisted,
         },
     }
 }
@@ -103,15 +106,16 @@ fn variable(context: &EtcdContext, cluster: &Cluster, name: &str) -> Option<Valu
 
 /// What the inventory says about the clients.
 pub fn wanted(context: &EtcdContext, cluster: &Cluster) -> WantedClients {
-    let with_vip = |host: String| {
-        let has_vip = text(&context.scope(&host), "pg_vip_address").is_some();
-        (host, has_vip)
+    let patroni = |host: String| WantedPatroni {
+        has_vip: text(&context.scope(&host), "pg_vip_address").is_some(),
+        prefix: Instance::of_inventory(context, &host).map(|it| it.facts.prefix).unwrap_or_default(),
+        host,
     };
     let users = variable(context, cluster, "etcd_users").unwrap_or(Value::Null);
     let is_present = |user: &&Value| user.get("state").is_none_or(|state| str_of(state) != "absent");
     let users = users.as_list().unwrap_or_default().iter().filter(is_present);
     WantedClients {
-        postgres: postgres_hosts(context, cluster.name()).into_iter().map(with_vip).collect(),
+        postgres: postgres_hosts(context, cluster.name()).into_iter().map(patroni).collect(),
         apps: apps::with_dates(context, cluster),
         auth: variable(context, cluster, "etcd_auth").and_then(|it| it.to_bool_loose()),
         users: users.filter_map(|user| user.get("name").map(str_of)).collect(),
@@ -209,6 +213,22 @@ async fn read_keys(client: &MemberClient, prefixes: BTreeSet<String>, clients: &
 }
 
 impl Inspected {
+    /// The Patronis on these hosts, whichever etcd they use.
+    pub fn instances(&self) -> &[Instance] {
+        &self.instances
+    }
+
+    /// Adds the answers of other hosts. A Patroni that was found under another name of its host counts once.
+    pub fn extend(&mut self, mut more: Self) {
+        let is_same = |one: &Instance, other: &Instance| {
+            one.key() == other.key() && one.api_address == other.api_address
+        };
+        more.instances.retain(|new| !self.instances.iter().any(|it| is_same(it, new)));
+        more.unknown.retain(|new| !self.unknown.contains(new));
+        self.instances.extend(more.instances);
+        self.unknown.extend(more.unknown);
+    }
+
     /// Adds what etcd has: Patroni's keys, the Patronis of which only these are known, and the state of authentication.
     pub async fn with_keys(&self, reach: &ClusterConnections, seen: &Observation) -> Clients {
         let known = keys::known(&reach.spec, Some(seen));
@@ -292,7 +312,17 @@ impl Inspected {
             auth.members = certificates::member_names(context, cluster, limit).await;
         }
         clients.timer = timer(context, cluster).await;
+        self.add_edits(context, &mut clients);
         clients
+    }
+
+    /// Compares the files of `pgsql.yml` with the inventory.
+    fn add_edits(&self, context: &EtcdContext, clients: &mut Clients) {
+        for patroni in clients.patronis.iter_mut().filter(|it| it.owner == Owner::Quorate && it.managed) {
+            if let Some(instance) = self.instances_of(&[patroni]).first() {
+                patroni.edited = edits::unapplied(&context.scope(&patroni.host), instance);
+            }
+        }
     }
 }
 

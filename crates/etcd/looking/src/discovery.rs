@@ -9,6 +9,7 @@ pub mod host;
 
 use super::trial::as_flags;
 use crate::context::cluster::{self, EtcdContext};
+use crate::patroni::host::Instance;
 use futures::future::join_all;
 use host::{Host, PATIENCE, Route, Routes, Unexamined};
 use quorate_doctor::setup::{Configuration, Setup, is_loopback, urls};
@@ -22,6 +23,7 @@ use quorate_planner::setting::Setting;
 use quorate_protocol::ContainerName;
 use quorate_store::timer::HostTimer;
 use quorate_value::{Dict, dict};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
@@ -84,6 +86,43 @@ pub enum NothingFound {
 pub fn is_host_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "_.-:%".contains(c))
+}
+
+/// Whether an address in a key or a setting of a client is that of a host, and means the same everywhere.
+pub fn is_other_machine(host: &str) -> bool {
+    is_host_name(host) && !quorate_etcd::Address { host: host.to_owned(), port: 0 }.is_loopback()
+}
+
+/// The clusters that have a member on one of these hosts, or else those that their Patronis use.
+pub async fn from_any_hosts(context: &EtcdContext, given: &[String]) -> Result<Vec<Group>, NothingFound> {
+    let own = from_hosts(context, given).await;
+    let has_member = match &own {
+        Ok(groups) => groups.iter().flat_map(|group| &group.members).any(|it| !it.setup.is_unused()),
+        Err(NothingFound::NoMember(_)) => false,
+        Err(NothingFound::NoHost(_)) => return own,
+    };
+    if has_member {
+        return own;
+    }
+
+    let names = without_ports(given);
+    let instances = join_all(names.iter().map(|host| Instance::inspect(context, host))).await;
+    let endpoints: Vec<&String> = instances.iter().flatten().flatten().flat_map(|it| &it.endpoints).collect();
+    let places = || endpoints.iter().filter_map(|it| it.rsplit_once(':'));
+    let named = places().map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
+    let named: BTreeSet<String> = named.filter(|it| is_other_machine(it) && !names.contains(it)).collect();
+    if named.is_empty() {
+        return own;
+    }
+
+    let all: Vec<String> = given.iter().cloned().chain(named).collect();
+    let mut groups = Box::pin(from_hosts(context, &all)).await?;
+    // Those hosts may have other clusters, too.
+    let has_port = |it: &Found| places().any(|(_, port)| port == it.client().address().port.to_string());
+    if groups.iter().any(|group| group.members.iter().any(has_port)) {
+        groups.retain(|group| group.members.iter().any(has_port));
+    }
+    Ok(groups)
 }
 
 /// The clusters that have a member on one of these hosts.

@@ -39,6 +39,8 @@ pub struct Memory {
     voter: Mutex<Option<KeptVoter>>,
     /// The snapshot that was opened last. The tasks of all hosts share it.
     pub snapshot: tokio::sync::Mutex<Option<Arc<Opened>>>,
+    /// The lines of a plan about edits of the inventory that only `pgsql.yml` applies.
+    pub unapplied: tokio::sync::Mutex<std::collections::BTreeSet<String>>,
     has_changed: AtomicBool,
     has_refused: AtomicBool,
 }

@@ -1,5 +1,6 @@
 //! Patroni and vip-manager: their processes on hosts, and their keys in etcd and in snapshots.
 
+pub(crate) mod edits;
 pub mod host;
 pub mod keys;
 pub mod network;

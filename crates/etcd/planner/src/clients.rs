@@ -29,6 +29,7 @@ pub mod progress;
 pub mod risks;
 mod rivals;
 pub mod secrets;
+pub mod service;
 mod unknown;
 
 use std::collections::BTreeMap;
@@ -74,8 +75,8 @@ pub struct Unlisted {
 /// What the inventory says about the clients.
 #[derive(Debug, Clone, Default)]
 pub struct WantedClients {
-    /// Hosts of the group `pgsql`, and whether each has `pg_vip_address`.
-    pub postgres: Vec<(String, bool)>,
+    /// The hosts of the group `pgsql`.
+    pub postgres: Vec<WantedPatroni>,
     /// The applications in `etcd_apps` that have to exist.
     pub apps: Vec<apps::App>,
     /// `etcd_auth`.
@@ -84,6 +85,32 @@ pub struct WantedClients {
     pub users: Vec<String>,
     /// `etcd_backup_schedule`.
     pub schedule: Option<String>,
+}
+
+/// A host of the group `pgsql`.
+#[derive(Debug, Clone, Default)]
+pub struct WantedPatroni {
+    /// Its name.
+    pub host: String,
+    /// The prefix of its cluster's keys.
+    pub prefix: String,
+    /// It has `pg_vip_address`.
+    pub has_vip: bool,
+}
+
+impl WantedClients {
+    /// The hosts that were examined, and have no Patroni.
+    fn missing<'a>(&'a self, clients: &'a Clients) -> impl Iterator<Item = &'a WantedPatroni> {
+        self.postgres.iter().filter(|wanted| {
+            clients.patronis.iter().all(|it| it.host != wanted.host)
+                && clients.unknown.iter().all(|it| it.host != wanted.host || it.owner == Owner::Unlisted)
+        })
+    }
+
+    /// The names of those that belong to the cluster with this prefix.
+    fn missing_in(&self, clients: &Clients, prefix: &str) -> Vec<String> {
+        self.missing(clients).filter(|it| it.prefix == prefix).map(|it| it.host.clone()).collect()
+    }
 }
 
 /// The backup timer.
@@ -148,6 +175,8 @@ pub struct Patroni {
     pub keeps_postgres: bool,
     /// `pgsql.yml` has written its configuration.
     pub managed: bool,
+    /// The variables that the inventory has with other values than these files, if they were compared.
+    pub edited: Vec<&'static str>,
     /// The API in its configuration.
     pub api: Api,
     /// The members in its configuration, as `host:port`.

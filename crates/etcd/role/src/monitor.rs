@@ -7,7 +7,7 @@ use serde::Serialize;
 #[derive(Debug, Serialize)]
 pub(crate) struct Prometheus {
     rules: String,
-    /// Empty if the file has a job with the name `etcd` already, which is not changed.
+    /// The jobs for etcd and for Patroni. A job with the name `etcd` that the file has already is not changed.
     job: String,
 }
 
@@ -26,9 +26,20 @@ pub(crate) fn prometheus(vars: &Vars<'_>) -> Result<Prometheus> {
     let is_job = |line: &&str| {
         line.split_once("job_name:").is_some_and(|it| it.1.trim_matches([' ', '\'', '"']) == "etcd")
     };
+    if lines.iter().any(is_job) {
+        job.clear();
+    }
+    if vars.flag("etcd_monitor_has_databases")? {
+        job.push("- job_name: etcd_patroni".to_owned());
+        job.push(format!("  file_sd_configs: [{{ files: [\"{folder}/patroni.json\"] }}]"));
+        job.extend(
+            vars.flag("etcd_monitor_has_ca")?
+                .then(|| format!("  tls_config: {{ ca_file: {folder}/ca.crt }}")),
+        );
+    }
     Ok(Prometheus {
         rules: block(&lines, "rule_files:", &[format!("- {folder}/rules.yml")]),
-        job: if lines.iter().any(is_job) { String::new() } else { block(&lines, "scrape_configs:", &job) },
+        job: if job.is_empty() { String::new() } else { block(&lines, "scrape_configs:", &job) },
     })
 }
 

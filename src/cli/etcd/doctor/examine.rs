@@ -15,6 +15,7 @@ use quorate_host::question::Measuring;
 use quorate_host::surroundings::Surroundings;
 use quorate_host::{Question, Reading, Runtime, Unread};
 use quorate_looking::backups::{self, FOR_REPORT};
+use quorate_looking::clients::Inspected;
 use quorate_looking::context::cluster::EtcdContext;
 use quorate_looking::discovery::credentials::{self, Credentials};
 use quorate_looking::discovery::host::{Host, PATIENCE, Routes};
@@ -25,12 +26,14 @@ use quorate_looking::senders::differing_voters;
 use quorate_looking::{clients, contents, inventory, trial};
 use quorate_planner::clients::endpoints::{Keeper, Stale};
 use quorate_planner::clients::risks::risks;
-use quorate_planner::clients::{WantedClients, faults};
+use quorate_planner::clients::service::Service;
+use quorate_planner::clients::{Clients, WantedClients, faults};
 use quorate_planner::endpoint::Scheme;
 use quorate_planner::facts::MemberReport;
 use quorate_planner::{Facts, Inventory, WantedHost};
 use quorate_store::catalogue::{Catalogue, Entry, Listing, Owner};
 use quorate_store::timer::HostTimer;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// Larger stores are not compared, since that slows the members down.
@@ -76,8 +79,10 @@ pub(super) async fn configured(context: &EtcdContext, of: &ConfiguredCluster, wi
     let project = quorate_doctor::Project { backup, backup_trouble, ..Default::default() };
     let inventory = backups.with_evidence(inventory::of(context, &of.cluster), (&facts, &seen), &reach).await;
     let keys = Vec::from_iter(quorate_looking::advice::lacking_keys(context, &of.cluster, &reach, &backups));
-    let clients = [keys, faults(&found, &clients::wanted(context, &of.cluster)), stale].concat();
+    let wanted = clients::wanted(context, &of.cluster);
+    let clients = [keys, faults(&found, &wanted), stale].concat();
     let cluster = Cluster {
+        service: Service::of(&found, &wanted),
         members,
         unexamined: group.unexamined,
         traces: Box::pin(inspected.traces(context, &clients)).await,
@@ -148,10 +153,10 @@ pub(super) async fn found(context: &EtcdContext, group: Group, window: Duration)
     {
         facts.unexamined.insert(silent.label.clone(), "the host has not reported its data".to_owned());
     }
-    let hosts: Vec<String> =
+    let mut hosts: Vec<String> =
         group.members.iter().map(|member| member.host.name.clone()).chain(group.idle.clone()).collect();
-    let inspected = Box::pin(clients::inspect(context, &inventory.cluster, &hosts, PATIENCE)).await;
-    let found = Box::pin(inspected.with_keys(&reach, &seen)).await;
+    let (inspected, found) =
+        Box::pin(find_clients(context, &inventory.cluster, &mut hosts, &reach, &seen)).await;
     // the clients that `--host` imports
     let keeper = |host: &str, file: &str| {
         let has_patroni =
@@ -166,6 +171,7 @@ pub(super) async fn found(context: &EtcdContext, group: Group, window: Duration)
     complete(
         Cluster {
             members,
+            service: Service::of(&found, &WantedClients::default()),
             clients,
             risks,
             traces,
@@ -180,6 +186,30 @@ pub(super) async fn found(context: &EtcdContext, group: Group, window: Duration)
         &seen,
     )
     .await
+}
+
+/// The clients on these hosts, and on those that the keys of further Patronis name. These are added to the hosts.
+async fn find_clients(
+    context: &EtcdContext,
+    cluster: &str,
+    hosts: &mut Vec<String>,
+    reach: &ClusterConnections,
+    seen: &Observation,
+) -> (Inspected, Clients) {
+    let mut inspected = Box::pin(clients::inspect(context, cluster, hosts, PATIENCE)).await;
+    let found = Box::pin(inspected.with_keys(reach, seen)).await;
+    let named = found.registered().map(|it| it.host.clone());
+    let named: BTreeSet<String> =
+        named.filter(|it| discovery::is_other_machine(it) && !hosts.contains(it)).collect();
+    if named.is_empty() {
+        return (inspected, found);
+    }
+
+    let named = Vec::from_iter(named);
+    inspected.extend(Box::pin(clients::inspect(context, cluster, &named, Patience::REPORT.host)).await);
+    let found = Box::pin(inspected.with_keys(reach, seen)).await;
+    hosts.extend(named.into_iter().filter(|host| found.patronis.iter().any(|it| it.host == *host)));
+    (inspected, found)
 }
 
 /// What the backup timers of the members have saved. The inventory gets the newest snapshot.

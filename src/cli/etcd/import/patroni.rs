@@ -1,9 +1,10 @@
 //! Finds the hosts with a Patroni that uses the cluster, for the group `etcd_clients`.
 //!
-//! Those of members are found by their processes. Others are found by their keys in etcd, and are not connected to.
+//! Those of members, and those that the user has named, are found by their processes. Others are found by their keys in etcd, and are not connected to.
 
-use super::found::{FoundMember, is_address};
+use super::found::FoundMember;
 use quorate_etcd::{Access, MemberClient};
+use quorate_looking::discovery::is_other_machine;
 use quorate_looking::patroni::host::Instance;
 use quorate_looking::patroni::keys;
 use quorate_planner::clients::endpoints::{Known, pair};
@@ -32,10 +33,6 @@ pub(super) async fn hosts(
     }
     hosts.extend(live.into_iter().map(|it| it.address).filter(|it| is_other_machine(it)));
     hosts.into_iter().collect()
-}
-
-fn is_other_machine(host: &str) -> bool {
-    is_address(host) && !quorate_etcd::Address { host: host.to_owned(), port: 0 }.is_loopback()
 }
 
 #[cfg(test)]

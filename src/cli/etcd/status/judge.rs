@@ -8,6 +8,7 @@ use crate::cli::etcd::client_files::{HostAnswers, client_urls};
 use quorate_etcd::{MemberCondition, MemberRole, Observation, SeenMember};
 use quorate_looking::context::cluster::Cluster;
 use quorate_planner::clients::endpoints::{ClientEndpoint, Stale};
+use quorate_planner::clients::service::Service;
 use quorate_planner::clients::{Adviser, Clients, Fault, WantedClients, faults};
 use quorate_planner::endpoint::same_place;
 use quorate_planner::facts::{MemberReport, Process};
@@ -39,6 +40,8 @@ pub(super) enum ClusterState {
 pub(super) struct ClusterStatus {
     pub(super) cluster: String,
     pub(super) state: ClusterState,
+    #[serde(flatten)]
+    pub(super) service: Service,
     pub(super) quorum: bool,
     pub(super) voters: usize,
     pub(super) healthy: usize,
@@ -239,6 +242,7 @@ pub(super) fn judge(facts: &ClusterFacts<'_>) -> ClusterStatus {
     ClusterStatus {
         cluster: cluster.name().to_owned(),
         state,
+        service: facts.clients.map(|(clients, wanted)| Service::of(clients, wanted)).unwrap_or_default(),
         quorum,
         voters,
         healthy,

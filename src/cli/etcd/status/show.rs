@@ -87,7 +87,11 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
             (tone, format!("{} of {} voters healthy, {may}", cluster.healthy, cluster.voters))
         }
     };
-    let mut out = vec![look.paint(tone, &format!("{}: {head}", cluster.cluster))];
+    let served = |(line, is_well): (String, bool)| {
+        look.paint(if is_well { Tone::Ok } else { Tone::Error }, &display::one_line(&line))
+    };
+    let mut out: Vec<String> = cluster.service.lines().into_iter().map(served).collect();
+    out.push(look.paint(tone, &format!("{}: {head}", cluster.cluster)));
     out.extend(table(&cluster.members, look));
     let mut line = |name: &str, text: &str| out.push(format!("  {name:<8} {text}"));
     if !cluster.alarms.is_empty() {
@@ -95,7 +99,11 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
     }
     if let Some(backup) = &cluster.backup {
         let from = backup.other_container.as_ref().map(|name| format!(", but from the container {name}"));
-        line("backup", &format!("{} ago, {}{}", age(backup.age), backup.file, from.unwrap_or_default()));
+        let of = if cluster.service.databases.is_empty() { "of etcd" } else { "of etcd, not of PostgreSQL" };
+        line(
+            "backup",
+            &format!("{of}: {} ago, {}{}", age(backup.age), backup.file, from.unwrap_or_default()),
+        );
     }
     for former in &cluster.set_aside {
         let paths: Vec<String> = former.paths.iter().map(|path| quorate_value::quote::shell(path)).collect();

@@ -159,8 +159,25 @@ fn healthy_cluster_has_no_next_step() {
   a       leader  3.5.16   0    25 KiB  -            healthy
   b       voter   3.5.16   0    25 KiB  -            healthy
   c       voter   3.5.16   0    25 KiB  -            healthy
-  backup   2 h ago, files/backup/etcd/x.db"
+  backup   of etcd: 2 h ago, files/backup/etcd/x.db"
     );
+}
+
+#[test]
+fn database_comes_first_in_the_text_and_is_in_the_json() {
+    let (all, answers) = (["a", "b", "c"], HostAnswers::default());
+    let (host, prefix, data) = ("pg".to_owned(), "/pg/shop/".to_owned(), "/data".to_owned());
+    let patroni = Patroni { host, prefix, data, state: UnitState::Stopped, ..Patroni::default() };
+    let clients = (Clients { patronis: vec![patroni], ..Clients::default() }, WantedClients::default());
+    let status = [judge(&ClusterFacts {
+        clients: Some(&clients),
+        ..facts(&cluster(&all), &seen(&all, &[]), &answers)
+    })];
+
+    let text = show::text(&status, OutputStyle { colour: false, columns: 80 });
+    assert!(text.starts_with("PostgreSQL shop: TAKES NO WRITES; no replica\netcd: 3 of 3"), "{text}");
+    assert!(text.contains("backup   of etcd, not of PostgreSQL: 2 h ago"), "{text}");
+    assert!(show::json(&status, false).contains(r#""databases":[{"cluster":"shop","takes_writes":false"#));
 }
 
 #[test]

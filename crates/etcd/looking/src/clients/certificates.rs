@@ -59,7 +59,7 @@ pub fn project(scope: &TaskScope) -> PathBuf {
 }
 
 /// A folder on the controller: the one in a variable, or else one beside the inventory.
-pub(super) fn folder(scope: &TaskScope, variable: &str, default: &str) -> PathBuf {
+pub(crate) fn folder(scope: &TaskScope, variable: &str, default: &str) -> PathBuf {
     text(scope, variable).map_or_else(|| project(scope).join(default), PathBuf::from)
 }
 

@@ -22,6 +22,17 @@ pub fn has_patroni(variables: &Dict) -> bool {
     variables.contains_key("pg_cluster") && variables.contains_key("pg_seq")
 }
 
+/// The owner of the clients on one host.
+pub(super) fn owner(context: &EtcdContext, host: &str) -> Owner {
+    let is_in = |name| group(context, name).iter().any(|other| other == host);
+    match () {
+        () if is_in("pgsql") => Owner::Quorate,
+        () if is_in("etcd_clients") => Owner::Imported,
+        () if has_patroni(&context.run.shared.host_inventory(host)) => Owner::Project,
+        () => Owner::Unlisted,
+    }
+}
+
 /// The hosts with clients of any cluster. A host of both groups is there once for each.
 pub fn all_client_hosts(context: &EtcdContext) -> Vec<ClientHost> {
     let (postgres, imported) = (group(context, "pgsql"), group(context, "etcd_clients"));

@@ -52,11 +52,7 @@ async fn of_cluster(
         "apps" => return apps::plan(session).await,
         "app_record" => return apps::record(session),
         "app_login" => apps::login(session).await?,
-        "hosts" => {
-            let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
-            let running = inspected.instances.iter().filter(|it| it.owner == Owner::Quorate && it.runs());
-            return Ok(dict! {"hosts" => running.map(|it| Value::from(&it.host)).collect::<Value>()});
-        }
+        "hosts" => return Ok(super::targets::plan(context, session.cluster.name()).await),
         "certificates" => return Ok(certificates(session, context).await),
         "watches" => return Ok(super::watches::plan(session).await),
         "ca" => super::credentials::new_ca(session).await?,

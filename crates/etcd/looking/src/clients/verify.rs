@@ -2,9 +2,9 @@
 //!
 //! A key alone proves nothing, since it stays until its lease expires. So each Patroni has to be seen to renew it.
 
-use super::{Inspected, inspect, script, wanted};
+use super::{Inspected, inspect, postgres_hosts, script, wanted};
 use crate::advice;
-use crate::context::cluster::{EtcdContext, flag};
+use crate::context::cluster::{EtcdContext, flag, inventories};
 use crate::session::{EtcdSession, PAUSE};
 use quorate_etcd::{MemberRole, Observation};
 use quorate_planner::clients::endpoints::pair;
@@ -14,6 +14,7 @@ use quorate_planner::clients::{
     Api, Clients, ClusterKeys, Fault, Patroni, Severity, WantedClients, faults, operations,
 };
 use quorate_planner::command::{REFRESH, STATUS};
+use quorate_planner::{Advice, Cure};
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -78,14 +79,24 @@ pub(super) async fn verify(
             match fault.severity() {
                 Severity::Unapplied => found.push(fault),
                 Severity::Omitted if fault.cure().is_some() => tolerated.push(fault),
+                _ if fault.awaits_pgsql() => tolerated.push(fault),
                 _ => {}
             }
         }
     }
+    if session.args.bool("applied") && session.call.check {
+        let lines = Box::pin(left_to_pgsql(session, &context)).await;
+        context.memory.unapplied.lock().await.extend(lines.iter().cloned());
+        report.extend(lines);
+    }
     for (fault, next) in
         tolerated.iter().zip(advice::for_faults(&context, &session.cluster, &tolerated).await)
     {
-        let label = if fault.severity() == Severity::Omitted { "not applied" } else { "WARNING" };
+        let label = if fault.severity() == Severity::Omitted || fault.awaits_pgsql() {
+            "not applied"
+        } else {
+            "WARNING"
+        };
         report.push(format!("{label}: {fault}{next}"));
     }
     if found.is_empty() {
@@ -101,6 +112,22 @@ pub(super) async fn verify(
         next.unwrap_or_default()
     );
     Err(TaskFailure::action(text).because(FailureCause::Refused))
+}
+
+/// For a plan: the lines about what the inventory changes in the databases, which the run would leave as it is.
+async fn left_to_pgsql(session: &mut EtcdSession<'_>, context: &EtcdContext) -> Vec<String> {
+    if postgres_hosts(context, session.cluster.name()).is_empty() {
+        return Vec::new();
+    }
+    let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
+    let seen = session.recent_look().await;
+    let mut clients = inspected.with_keys(&session.reach, &seen).await;
+    inspected.add_edits(context, &mut clients);
+
+    let mut left = faults(&clients, &wanted(context, &session.cluster));
+    left.retain(Fault::awaits_pgsql);
+    let next = Advice::new(None, Cure::SetUpPostgres).sentence(&inventories(context));
+    left.iter().map(|fault| format!("not applied: {fault}{next}")).collect()
 }
 
 /// Waits until the clients work, until waiting does not help, or until the deadline. Returns what is still wrong.

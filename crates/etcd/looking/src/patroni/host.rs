@@ -57,10 +57,14 @@ pub struct Instance {
     pub is_edited: bool,
     /// Whether its endpoints are written with `https://`.
     pub has_urls: bool,
+    /// Whether its REST API has TLS.
+    pub(crate) api_has_tls: bool,
     /// Its password in etcd.
     pub password: Option<Zeroizing<String>>,
     /// The shell words that run `patronictl` as Patroni's user; `None` if the host does not have it.
     patronictl: Option<String>,
+    /// The same for a person: with its configuration, and without a time limit.
+    pub command: Option<String>,
     /// The settings of its cluster as it last saw them.
     pub dynamic: Option<Dict>,
     /// The system identifier of its data.
@@ -370,6 +374,9 @@ impl Instance {
         };
         let environment = (!found.environment.is_empty())
             .then(|| format!("sh -c {} sh {} ", quote(WITH_ENVIRONMENT), quote(&service.unit)));
+        let as_user = format!("{}runuser -u {user} --", environment.unwrap_or_default());
+        let file =
+            if found.config.is_empty() { String::new() } else { format!(" -c {}", quote(&found.config)) };
         Some(Instance {
             traced: traced(&patroni, config, section, service),
             variables: found
@@ -385,10 +392,10 @@ impl Instance {
             text: Zeroizing::new(text.to_owned()),
             is_edited: service.is_edited,
             has_urls,
+            api_has_tls: config.text("restapi.certfile").is_some(),
             password: etcd("password").map(Zeroizing::new),
-            patronictl: found.patronictl.as_deref().map(|ctl| {
-                format!("{}runuser -u {user} -- timeout 45 {}", environment.unwrap_or_default(), quote(ctl))
-            }),
+            patronictl: found.patronictl.as_deref().map(|ctl| format!("{as_user} timeout 45 {}", quote(ctl))),
+            command: found.patronictl.as_deref().map(|ctl| format!("{as_user} {}{file}", quote(ctl))),
             dynamic: dynamic.filter(|it| !it.is_empty()),
             identifier: postgres.identifier.map(|it| it.to_string()),
             data: postgres.data.clone(),

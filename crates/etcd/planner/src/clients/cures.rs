@@ -79,7 +79,9 @@ impl Fault {
             Self::AuthOff | Self::AuthOn | Self::MissingUsers(_) | Self::Gateway(_) => {
                 Cure::Configure(Vec::new())
             }
-            Self::NotSetUp(_) | Self::NoVipManager(_) => Cure::SetUpPostgres,
+            Self::NotSetUp(_) | Self::NoVipManager(_) | Self::MissingReplica { .. } | Self::Edited { .. } => {
+                Cure::SetUpPostgres
+            }
             Self::Schedule { wanted, .. } => Cure::Schedule(wanted.clone()),
             _ => return None,
         })
@@ -109,7 +111,13 @@ impl Fault {
         };
         let kind = match self.severity() {
             Severity::Broken => Kind::Down,
-            _ if matches!(self, Self::Idle(_) | Self::Stray { .. } | Self::HoldsCommits(_)) => Kind::Down,
+            _ if matches!(
+                self,
+                Self::Idle(_) | Self::Stray { .. } | Self::HoldsCommits(_) | Self::UnseenWithoutPrimary(_)
+            ) =>
+            {
+                Kind::Down
+            }
             Severity::Unapplied | Severity::Attention => Kind::Later,
             Severity::Omitted | Severity::Advice => Kind::Advice,
         };

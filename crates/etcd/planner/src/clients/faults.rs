@@ -1,6 +1,7 @@
 //! What is wrong with the clients of a cluster, and where they differ from the inventory.
 
 use crate::remedies::{self, OF_CLIENTS};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_value::quote::shell;
@@ -179,6 +180,14 @@ pub enum Fault {
     TimerStopped(String),
     #[error("the last run of the backup timer has failed")]
     TimerFailed(String),
+    #[error("PostgreSQL cluster {cluster} lacks a replica, since Patroni is not set up on {}", .hosts.join(", "))]
+    MissingReplica { cluster: String, hosts: Vec<String> },
+    #[error("pgsql.yml has not applied the inventory's {} on {}", .variables.join(", "), .hosts.join(", "))]
+    Edited { variables: Vec<String>, hosts: Vec<String> },
+    #[error(
+        "no Patroni has the key {0}leader, so that PostgreSQL cluster has no primary. None of its hosts was examined"
+    )]
+    UnseenWithoutPrimary(String),
     #[error("Patroni is not set up on {}", .0.join(", "))]
     NotSetUp(Vec<String>),
     #[error("vip-manager is not set up on {}, although pg_vip_address is set", .0.join(", "))]
@@ -253,12 +262,15 @@ impl Fault {
             | Self::Postgres { .. }
             | Self::Unseen { .. }
             | Self::Silent(_)
+            | Self::MissingReplica { .. }
+            | Self::Edited { .. }
+            | Self::NoVipManager(_)
+            | Self::UnseenWithoutPrimary(_)
             | Self::Idle(_)
             | Self::Stray { .. }
             | Self::TimerStopped(_)
             | Self::TimerFailed(_) => Severity::Attention,
             Self::NotSetUp(_)
-            | Self::NoVipManager(_)
             | Self::Schedule { .. }
             | Self::Unread(_)
             | Self::Astray(_)
@@ -271,6 +283,11 @@ impl Fault {
             | Self::Leaky(_)
             | Self::AppRenewed { .. } => Severity::Advice,
         }
+    }
+
+    /// Whether a database that exists differs from the inventory, until `pgsql.yml` runs.
+    pub fn awaits_pgsql(&self) -> bool {
+        matches!(self, Self::MissingReplica { .. } | Self::Edited { .. } | Self::NoVipManager(_))
     }
 
     /// Whether it says that this Patroni does not work.
@@ -358,6 +375,7 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     for patronis in clients.clusters() {
         faults.extend(super::rivals::faults(clients, &patronis));
         faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
+        faults.extend(unapplied(clients, wanted, &patronis).into_iter().flatten());
         for (name, key) in clients.keys.get(&patronis[0].prefix).into_iter().flat_map(|keys| &keys.members) {
             // A Patroni that has got another name leaves the key of its former one.
             let is_seen = |patroni: &&Patroni| {
@@ -376,6 +394,14 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
             }));
         }
     }
+    let lacks_primary = |(prefix, keys): &(&String, &ClusterKeys)| {
+        keys.leader.is_none()
+            && clients.patronis.iter().all(|it| it.prefix != **prefix)
+            && clients.registered().any(|it| it.prefix() == Some(prefix))
+    };
+    faults.extend(
+        clients.keys.iter().filter(lacks_primary).map(|it| Fault::UnseenWithoutPrimary(it.0.clone())),
+    );
     faults.extend(clients.api_servers.iter().filter_map(ApiServer::fault));
     faults.extend(of_auth(clients, wanted));
     let users = clients.auth.as_ref().filter(|auth| auth.enabled).and_then(|auth| auth.users.as_ref());
@@ -386,7 +412,9 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     let limits_users = clients.auth.as_ref().is_some_and(|auth| auth.enabled)
         && !(wanted.apps.is_empty() && wanted.users.is_empty());
     faults.extend(Leaky::among(&clients.releases).filter(|_| limits_users).map(Fault::Leaky));
-    faults.extend(not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted)).flatten());
+    faults.extend(
+        not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted).into_iter().flatten()),
+    );
 
     // One fault is enough for a host that has the virtual IP too many.
     let holder =
@@ -469,7 +497,13 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
         }));
     }
     let Some(keys) = clients.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3) else {
-        return patroni.is_stuck().then_some(Fault::Idle(host));
+        if patroni.is_stuck() {
+            return Some(Fault::Idle(host));
+        }
+        let has_primary = clients.patronis.iter().any(|it| it.prefix == patroni.prefix && it.primary);
+        let is_behind = patroni.runs() && !patroni.data.is_empty() && !patroni.primary && !patroni.replicates;
+        return (has_primary && is_behind)
+            .then(|| Fault::Postgres { host, why: "does not replicate".into() });
     };
     let lost = |host, why: &str| blocked.unwrap_or(Fault::LostEtcd { host, why: why.to_owned() });
     let streams = keys.settings.is_some_and(|it| it.standby == Some(Standby::Stream));
@@ -534,25 +568,34 @@ fn of_auth(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     }
 }
 
-fn not_set_up(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
-    let (mut patroni, mut vip) = (Vec::new(), Vec::new());
-    for (host, has_vip) in &wanted.postgres {
-        match clients.patronis.iter().find(|it| it.host == *host) {
-            None if clients
-                .unknown
-                .iter()
-                .all(|it| it.host != *host || it.owner == super::Owner::Unlisted) =>
-            {
-                patroni.push(host.clone());
-            }
-            Some(it) if *has_vip && it.managed && it.vip.is_none() => vip.push(host.clone()),
-            _ => {}
-        }
-    }
+/// Where a PostgreSQL cluster differs from the inventory.
+fn unapplied(clients: &Clients, wanted: &WantedClients, patronis: &[&Patroni]) -> [Option<Fault>; 3] {
+    let hosts = |is_named: &dyn Fn(&Patroni) -> bool| {
+        let hosts: Vec<String> =
+            patronis.iter().filter(|it| is_named(it)).map(|it| it.host.clone()).collect();
+        (!hosts.is_empty()).then_some(hosts)
+    };
+    let lacks_vip = |patroni: &Patroni| {
+        patroni.managed
+            && patroni.vip.is_none()
+            && wanted.postgres.iter().any(|it| it.host == patroni.host && it.has_vip)
+    };
+    let variables: BTreeSet<&str> = patronis.iter().flat_map(|it| &it.edited).copied().collect();
+    let variables = variables.into_iter().map(str::to_owned).collect();
+    let missing = Some(wanted.missing_in(clients, &patronis[0].prefix)).filter(|hosts| !hosts.is_empty());
     [
-        (!patroni.is_empty()).then_some(Fault::NotSetUp(patroni)),
-        (!vip.is_empty()).then_some(Fault::NoVipManager(vip)),
+        missing.map(|hosts| Fault::MissingReplica { cluster: patronis[0].scope().to_owned(), hosts }),
+        hosts(&lacks_vip).map(Fault::NoVipManager),
+        hosts(&|it| !it.edited.is_empty()).map(|hosts| Fault::Edited { variables, hosts }),
     ]
+}
+
+/// The hosts of the PostgreSQL clusters that do not exist yet.
+fn not_set_up(clients: &Clients, wanted: &WantedClients) -> Option<Fault> {
+    let clusters = clients.clusters();
+    let new = wanted.missing(clients).filter(|it| clusters.iter().all(|all| all[0].prefix != it.prefix));
+    let hosts: Vec<String> = new.map(|it| it.host.clone()).collect();
+    (!hosts.is_empty()).then_some(Fault::NotSetUp(hosts))
 }
 
 fn of_timer(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
@@ -569,7 +612,7 @@ fn of_timer(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
 mod tests {
     use super::super::fixture::{clients, keys, with_auth};
     use super::super::kubernetes::ApiState;
-    use super::super::{Owner, Seen, Settings, Timer};
+    use super::super::{Owner, Seen, Settings, Timer, WantedPatroni};
     use super::*;
 
     /// The worst fault after a change: its severity, the start of its message, and the end of its command.
@@ -582,6 +625,9 @@ mod tests {
         }
         fn unknown(clients: &mut Clients, seen: Seen) {
             clients.unknown.push(Unknown { host: "x".into(), owner: Owner::Imported, seen });
+        }
+        fn want(wanted: &mut WantedClients, host: &str, prefix: &str) {
+            wanted.postgres.push(WantedPatroni { host: host.into(), prefix: prefix.into(), has_vip: true });
         }
         fn waits(clients: &mut Clients) {
             clients.keys.clear();
@@ -616,9 +662,13 @@ mod tests {
             (|c, _| c.patronis[1].replicates = false, Attention, "PostgreSQL on r does not replicate", ""),
             (|c, _| keys(c).members.get_mut("r").unwrap().state = "starting".into(), Attention, "PostgreSQL on r has the state `starting`", ""),
             (|c, _| c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: true }), Attention, "the last run", "journalctl -u b.service"),
-            (|_, w| w.postgres.push(("new".into(), true)), Omitted, "Patroni is not set up on new", "pgsql.yml -i x"),
+            (|_, w| want(w, "new", "/pg/db/"), Attention, "PostgreSQL cluster db lacks a replica, since Patroni is not set up on new", "pgsql.yml -i x"),
+            (|c, _| c.patronis[1].edited = vec!["pg_ttl"], Attention, "pgsql.yml has not applied the inventory's pg_ttl on r", "pgsql.yml -i x"),
+            (|c, _| { c.patronis.clear(); keys(c).leader = None; unknown(c, Seen::Key("/pg/db/members/r".into())); }, Attention, "no Patroni has the key /pg/db/leader", ""),
+            (|c, _| { c.keys.clear(); let it = &mut c.patronis[1]; (it.data, it.replicates) = ("/d".into(), false); }, Attention, "PostgreSQL on r does not replicate", ""),
+            (|_, w| want(w, "new", "/pg/other/"), Omitted, "Patroni is not set up on new", "pgsql.yml -i x"),
             (|_, w| w.schedule = Some("daily".into()), Omitted, "etcd_backup_schedule is `daily`, but this controller has no", "backup --every 'daily' -i x"),
-            (|c, w| { w.postgres.push(("r".into(), true)); c.patronis[1].vip = None; }, Omitted, "vip-manager is not set up on r", "pgsql.yml -i x"),
+            (|c, w| { want(w, "r", "/pg/db/"); c.patronis[1].vip = None; }, Attention, "vip-manager is not set up on r", "pgsql.yml -i x"),
             (|c, w| { w.schedule = Some(String::new()); c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: false }); }, Omitted, "etcd_backup_schedule is ``", "backup --every 'never' -i x"),
             (|c, _| { pause(c, PauseOwner::Operator); keys(c).leader = None; c.patronis[0].vip = None; }, Attention, "PostgreSQL cluster db has no primary, and gets none", ""),
             (|c, _| c.patronis[1].certificates = vec![("/a".into(), 30), ("/b".into(), 9)], Attention, "the certificate /b, with which a client on r connects to etcd, expires in 9", "renew -i x"),

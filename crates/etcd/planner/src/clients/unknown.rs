@@ -55,6 +55,23 @@ pub enum Seen {
 }
 
 impl Unknown {
+    /// The prefix of its cluster's keys, and its name there, if it has a key.
+    fn place(&self) -> Option<(&str, &str)> {
+        let Seen::Key(key) = &self.seen else { return None };
+        let (folder, name) = key.rsplit_once("/members/")?;
+        Some((key.get(..=folder.len())?, name))
+    }
+
+    /// The prefix of its cluster's keys, if it has a key.
+    pub fn prefix(&self) -> Option<&str> {
+        self.place().map(|(prefix, _)| prefix)
+    }
+
+    /// Its name, if it has a key.
+    pub fn name(&self) -> Option<&str> {
+        self.place().map(|(_, name)| name)
+    }
+
     /// How it is reported.
     pub fn fault(&self) -> Fault {
         let host = self.host.clone();

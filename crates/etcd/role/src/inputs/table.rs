@@ -174,6 +174,8 @@ pub static INPUTS: &[Input] = &[
     of_task("etcd_is_off", Flag, "etcd_recover/tasks/main.yml", "The user has confirmed that the host stays off."),
     of_task("etcd_is_purged", Flag, "etcd/tasks/purge.yml", "This run has purged the host's member."),
     of_task("etcd_leaving", Flag, "etcd/tasks/steps/update_clients.yml", "The run removes the host's member."),
+    of_task("etcd_monitor_has_ca", Flag, "etcd_monitor/vars/main.yml", "Prometheus gets the CA of the Patronis that pgsql.yml sets up."),
+    of_task("etcd_monitor_has_databases", Flag, "etcd_monitor/vars/main.yml", "Prometheus has Patronis to scrape."),
     of_task("etcd_monitor_text", ResultOf("slurp"), "etcd_monitor/tasks/main.yml", "The configuration of Prometheus."),
     of_task("etcd_monitor_tls", Flag, "etcd_monitor/vars/main.yml", "Prometheus scrapes with TLS."),
     of_task("etcd_moving", Flag, "etcd_move/tasks/turn.yml", "The run changes the member's URLs on purpose."),
