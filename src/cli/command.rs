@@ -1,7 +1,7 @@
 //! Quorate's own commands: their names, their definitions, and the choice among them.
 
 use super::etcd::operations::{Mode, OPERATIONS, Operation};
-use super::etcd::{self, backups, doctor, du, etcdctl, hosted, import, init, undo};
+use super::etcd::{self, backups, doctor, du, etcdctl, hosted, import, init, patronictl, undo};
 use super::{
     adhoc, check, completions, config, doc, explain, galaxy, graph, help, history, inventory, lab, lsp, man,
     plan, play, schema, short, status, suggestions, vault,
@@ -24,6 +24,7 @@ pub(super) enum Command {
     Du,
     Undo,
     Etcdctl,
+    Patronictl,
     History,
     Check,
     Init,
@@ -56,6 +57,7 @@ const NAMED: &[(&str, Command)] = &[
     ("du", Command::Du),
     ("undo", Command::Undo),
     ("etcdctl", Command::Etcdctl),
+    ("patronictl", Command::Patronictl),
     ("history", Command::History),
     ("check", Command::Check),
     ("init", Command::Init),
@@ -100,6 +102,7 @@ impl Command {
             Self::Du => du::command(),
             Self::Undo => undo::command(),
             Self::Etcdctl => etcdctl::command(),
+            Self::Patronictl => patronictl::command(),
             Self::History => history::command(),
             Self::Check => check::command(),
             Self::Init => init::command(),
@@ -133,6 +136,7 @@ impl Command {
             Self::Du => hosted::look(du::command(), rest, du::main),
             Self::Undo => hosted::look(undo::command(), rest, undo::main),
             Self::Etcdctl => etcdctl::main(rest),
+            Self::Patronictl => patronictl::main(rest),
             Self::History => history::main(rest),
             Self::Check => check::main(rest),
             Self::Init => init::main(rest),

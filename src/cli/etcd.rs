@@ -10,6 +10,7 @@ pub(crate) mod hosted;
 pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod operations;
+pub(crate) mod patronictl;
 pub(crate) mod set;
 pub(crate) mod status;
 pub(crate) mod store;

@@ -46,6 +46,7 @@ Keep the data:
   quorate du [PREFIX]           show what fills the store: current values, history and free pages
   quorate defrag                give the free pages back
   quorate etcdctl WORDS…        run etcdctl on a member's host, with its certificates
+  quorate patronictl WORDS…     run patronictl beside a Patroni that works, with its file
 
 Work with playbooks:
   quorate run PATTERN -a ARGS   run one module on many hosts

@@ -13,6 +13,7 @@ use crate::cli::common::{self, CommonArgs, Project};
 use crate::cli::error::CommandError;
 use crate::cli::status;
 use call::Call;
+pub(super) use call::RUN;
 use clap::Parser;
 use quorate_connect::Channel;
 use quorate_looking::context::cluster::{self, EtcdContext};
@@ -44,7 +45,7 @@ struct Args {
 }
 
 /// Options of runs that this command does not have.
-const NOT_OWN: [&str; 13] = [
+pub(super) const NOT_OWN: [&str; 13] = [
     "check",
     "diff",
     "forks",
@@ -122,8 +123,11 @@ fn etcdctl(mut shape: CommonArgs, words: &[String]) -> Result<u8, CommandError> 
     let runtime = common::runtime()?;
     let code = runtime.block_on(async {
         let run = common::silent_run(&project);
-        let done =
-            async { relay(start(&project, &clusters::context(&run), &call).await?, &call).await }.await;
+        let done = async {
+            let channel = start(&project, &clusters::context(&run), &call).await?;
+            relay(channel, "etcdctl", call.input.as_deref(), call.reads_input()).await
+        };
+        let done = done.await;
         run.pool.close().await;
         done
     });
@@ -205,13 +209,18 @@ async fn found_settings(context: &EtcdContext, host: &str) -> Option<BTreeMap<St
     Some(variables)
 }
 
-/// Connects this process's streams to those of the script, and returns its exit status.
-async fn relay(channel: Channel, call: &Call) -> Result<u8, CommandError> {
+/// Connects this process's streams to those of the script, and returns its exit status. `input` replaces standard input.
+pub(super) async fn relay(
+    channel: Channel,
+    program: &str,
+    input: Option<&str>,
+    reads_input: bool,
+) -> Result<u8, CommandError> {
     let Channel { stdin, stdout, stderr, ending } = channel;
     let (sender, pieces) = tokio::sync::mpsc::channel(4);
-    if let Some(input) = &call.input {
-        sender.send(Ok(input.clone().into_bytes())).await.ok();
-    } else if call.reads_input() {
+    if let Some(input) = input {
+        sender.send(Ok(input.as_bytes().to_vec())).await.ok();
+    } else if reads_input {
         let sender = sender.clone();
         // a read of standard input cannot be cancelled, so it has a thread that ends with the process
         std::thread::spawn(move || {
@@ -234,9 +243,11 @@ async fn relay(channel: Channel, call: &Call) -> Result<u8, CommandError> {
         let out = async { copies.0.await.map_err(std::io::Error::other)? };
         match tokio::try_join!(out, copies.1) {
             Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(BROKEN_PIPE),
-            Err(error) => Err(CommandError::start(format!("cannot pass on the output of etcdctl: {error}"))),
+            Err(error) => {
+                Err(CommandError::start(format!("cannot pass on the output of {program}: {error}")))
+            }
             Ok(_) => ending.await.and_then(|code| u8::try_from(code).ok()).ok_or_else(|| {
-                let why = "the connection broke while etcdctl ran, so its result is unknown";
+                let why = format!("the connection broke while {program} ran, so its result is unknown");
                 CommandError::new(status::UNREACHABLE, why)
             }),
         }

@@ -25,20 +25,20 @@ const WITH_VALUE: [&str; 18] = [
     "-w",
 ];
 
-/// Runs etcdctl with `"$@"`. Its input arrives in pieces, each behind a line with its length; the length 0 ends it. If
-/// the stream itself ends, the controller is gone: etcdctl is stopped before it sees the end of its input, so that it
+/// Runs the command `"$@"`. Its input arrives in pieces, each behind a line with its length; the length 0 ends it. If
+/// the stream itself ends, the controller is gone: the command is stopped before it sees the end of its input, so that it
 /// neither stores half a value nor holds a lock for ever.
-const RUN: &str = r#"dir=$(mktemp -d 2>/dev/null || mktemp -d -p /dev/shm) && mkfifo "$dir/input" || exit 126
+pub(in crate::cli::etcd) const RUN: &str = r#"dir=$(mktemp -d 2>/dev/null || mktemp -d -p /dev/shm) && mkfifo "$dir/input" || exit 126
 exec 3<&0
-etcdctl "$@" <"$dir/input" 3<&- & etcdctl=$!
+"$@" <"$dir/input" 3<&- & program=$!
 (
   trap '' PIPE; exec <&3 >"$dir/input" 2>/dev/null; rm -r "$dir"
   while read -r n; do
     if [ "$n" = 0 ]; then exec >/dev/null; ended=1; else dd bs="$n" count=1 iflag=fullblock; fi
   done
-  kill -s "$([ -n "${ended-}" ] && echo TERM || echo KILL)" $(cat "/proc/$etcdctl/task/$etcdctl/children") "$etcdctl"
+  kill -s "$([ -n "${ended-}" ] && echo TERM || echo KILL)" $(cat "/proc/$program/task/$program/children") "$program"
 ) & feeder=$!
-wait "$etcdctl"; status=$?
+wait "$program"; status=$?
 kill "$feeder" 2>/dev/null; rm -rf "$dir"
 exit "$status""#;
 
@@ -165,7 +165,7 @@ impl Call {
         let promotes = positional(&self.words).starts_with(&["member", "promote"]);
         format!(
             "PATH=$PATH:/usr/local/bin\n[ ! -e {profile} ] || . {profile} </dev/null >&2\n\
-             {}{}{}{}set -- {}\n{RUN}",
+             {}{}{}{}set -- etcdctl {}\n{RUN}",
             defaults.concat(),
             login.unwrap_or_default(),
             if promotes && !has_endpoints { TO_LEADER } else { "" },
