@@ -32,6 +32,15 @@
         tasks_from: trust
       when: etcd_cert_stages.trusts
 
+    # After each stage, they get what the next one needs, also if an earlier run has missed that.
+    - &adopted
+      ansible.builtin.include_role:
+        name: etcd_clients
+        tasks_from: give
+      vars:
+        etcd_client_gives: ca
+      when: etcd_cert | default('') in ['ca', 'ca_trust', 'ca_issue', 'ca_drop']
+
 - name: etcd-cert trust both CAs on clients
   hosts: pgsql
   gather_facts: true
@@ -54,6 +63,8 @@
         name: etcd_cert
         tasks_from: issue
       when: etcd_cert_stages.issues
+
+    - *adopted
 
 - name: etcd-cert issue certificates for clients
   hosts: pgsql
@@ -89,6 +100,8 @@
         name: etcd_cert
         tasks_from: drop
       when: etcd_cert_stages.drops
+
+    - *adopted
 
 - name: etcd-cert remove the old CA from clients
   hosts: pgsql

@@ -48,6 +48,10 @@
     - ansible.builtin.import_role:
         name: etcd_clients
         tasks_from: others
+      vars:
+        etcd_client_lacks_tls: >-
+          {{ etcd_move | default('') == '' and groups['etcd'] | map('extract', hostvars)
+             | map(attribute='etcd_move_steps.is_mixed', default=false) is any }}
       when: etcd_move_begun and etcd_move | default('') != 'open' and not ansible_check_mode
 
 - name: etcd-move publish the new URLs

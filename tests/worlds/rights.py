@@ -59,7 +59,7 @@ AREAS = {
     "history": "its oldest revision",
     "keys": "key .*",
     "identity": "its ID",
-    "clients": rf".*\b{OF_CLIENTS}\b.*|key quorate/.*|/(var|usr/local)/lib/quorate|/etc/profile\.d/etcdctl\.sh",
+    "clients": rf".*\b{OF_CLIENTS}\b.*|key quorate/.*|/(etc|var/lib|usr/local/lib)/quorate|/etc/profile\.d/etcdctl\.sh",
     "boot": "unit .*|process .*|/(run|tmp|dev/shm)/.*",
     "timer": r".*quorate-(etcd-)?backup.*|/var/backups/quorate.*|/usr/local/libexec|.*/timers\.target\.wants",
 }

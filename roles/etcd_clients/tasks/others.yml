@@ -9,6 +9,16 @@
   failed_when: false
   ignore_unreachable: "{{ 'etcd' in group_names }}"    # a lost node must not block the repair of the cluster, or the return of another
 
+# Only a host that also has a Patroni comes so far.
+- name: Check that no client would get URLs with TLS, and no certificate
+  ansible.builtin.assert:
+    that: lookup('quorate.etcd', 'client_updates') == []
+    fail_msg: >-
+      {{ inventory_hostname }} has clients without TLS whose certificates no playbook configures. The members listen with and without TLS now.
+      Configure TLS in these clients, and run the same command with -e etcd_move=finish
+    quiet: true
+  when: etcd_client_lacks_tls | default(false)
+
 - name: Update the clients
   ansible.builtin.include_tasks: "{{ etcd_client.tasks }}"
   loop: "{{ lookup('quorate.etcd', 'client_updates') }}"

@@ -18,6 +18,12 @@
     peers: "{{ etcd_move_others | map('extract', etcd_members, 'address') | list }}"
   register: etcd_move_addresses
 
+- name: Find the Patronis that pgsql.yml did not set up
+  etcd_client_plan:
+    request: hosts
+  register: etcd_move_clients
+  when: inventory_hostname == etcd_speaker and groups['etcd_clients'] is defined
+
 - name: Compare the URLs of the member with the inventory
   etcd_plan:
     request: move

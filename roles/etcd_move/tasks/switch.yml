@@ -5,6 +5,13 @@
     name: etcd
     tasks_from: assert
 
+- ansible.builtin.import_role:
+    name: etcd_clients
+    tasks_from: give
+  vars:
+    etcd_client_gives: tls
+    etcd_client_members: "{{ etcd_endpoints }}"
+
 - name: Check that no Patroni needs the old URLs
   etcd_client_plan:
     request: move

@@ -9,7 +9,7 @@ etcd_move_input:
   wanted: { listen: "{{ etcd_listen_urls }}", endpoint: "{{ etcd_me.endpoint }}", peer: "{{ etcd_me.peer }}" }
   sans: "{{ etcd_sans }}"
   addresses: "{{ etcd_addresses }}"
-  other_clients: "{{ lookup('quorate.etcd', 'unnamed_clients') }}"
+  other_clients: "{{ lookup('quorate.etcd', 'unnamed_clients') | difference(hostvars[etcd_speaker].etcd_move_clients.imported | default([])) | sort }}"
   interfaces: "{{ etcd_move_addresses.addresses }}"
   sources: "{{ etcd_move_addresses.sources }}"
   certified: "{{ etcd_move_certificate.subject_alt_name | default([], true) }}"

@@ -1,10 +1,9 @@
-"""The Patroni and vip-manager of pgsql.yml get files and units as a person would write them. Quorate then has to ask first."""
+"""The Patroni and vip-manager of pgsql.yml get files and units as a person would write them."""
 
 import json
 import re
 
 import postgres
-from authority import KEY
 from hosts import Site
 from inventory import edit_inventory, set_variables
 from lab import must, soon, wait_for
@@ -46,7 +45,7 @@ def patroni_from_the_old_api(site: Site, operator: Operator) -> None:
     comes_up(replica, "Replica")
     # the leader writes the pause into the empty store only in its next loop
     wait_for("the end of the pause", lambda: postgres.patronictl(site, "resume --wait"))
-    operator.shows("status", "uses etcd's v2 API", "quorate play playbooks/pgsql-etcd3.yml")
+    operator.shows("status", "uses etcd's v2 API", "quorate sync --etcd3")
     # Once the primary has its new key, the replica's file follows sooner than a busy machine can kill the run.
     operator.interrupt("pgsql-etcd3.yml", lambda: site.lab.on(primary, f"grep ^etcd3: {FILE}").returncode == 0)
     operator.shows("status", "only some Patronis", status=10)
@@ -116,58 +115,30 @@ def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
     status_comes(operator, bool)
 
 
-def give(site: Site, files: dict[str, str]) -> None:
-    for host in site.databases:
-        site.lab.write(
-            host,
-            {f"/etc/patroni/tls/{name}": (site.lab.project / source).read_text() for name, source in files.items()},
-        )
-
-
-def certify(site: Site) -> None:
-    """Without a common name, as authentication needs it. Patroni's REST API has the same files."""
-    must(
-        site.lab.shell(f"""openssl req -new {KEY} -keyout own.key -subj /O=db -addext subjectAltName=IP:{",IP:".join(site.databases)} |
-        openssl x509 -req -CA files/pki/ca.crt -CAkey files/pki/ca.key -copy_extensions copyall -days 700 -out own.crt""")
-    )
-    give(site, {"patroni.key": "own.key", "patroni.crt": "own.crt"})
-    site.run(site.databases, "systemctl reload ha")
-
-
 @operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_gets_a_new_ca(site: Site, operator: Operator) -> None:
-    """Each stage waits until the owner has done its part."""
-    (first, second), stage = site.databases, "etcd-cert.yml -e etcd_cert={}".format
+    """In stages. A vip-manager that has its endpoints from a variable holds the first one up."""
+    second, stage = site.databases[1], "etcd-cert.yml -e etcd_cert={}".format
     follow_certificate(site)
-    must(site.lab.shell("mv files/pki ../kept"))
-    operator.refuses(stage("ca"), f"vip-manager on {first}, {second} would not get the new CA: it is locked out")
-    must(site.lab.shell("rm -rf files/pki; mv ../kept files/pki"))
-    operator.request(stage("ca_trust"))
-    operator.refuses(stage("ca_issue"), f"Patroni on {first} does not trust the new CA")
-    give(site, {"ca.crt": "files/pki/ca.crt"})
-    operator.refuses(stage("ca_issue"), f"vip-manager on {first} has started before")
-    site.run(site.databases, "systemctl restart vip-manager")
-    operator.request(stage("ca_issue"))
-    operator.refuses(stage("ca_drop"), f"Patroni on {first} has no certificate of the new CA")
-    certify(site)
-    site.run(site.databases, "systemctl restart vip-manager")
-    operator.request(stage("ca_drop"))
+    overrides(site, second, "vip-manager", f"Environment=VIP_DCS_ENDPOINTS={site.url(site.hosts[0])}")
+    site.run([second], "systemctl restart vip-manager")
+    operator.refuses(stage("ca"), f"vip-manager on {second} would not get the new CA: use three runs")
+    overrides(site, second, "vip-manager", None)
+    site.run([second], "systemctl restart vip-manager")
+    for name in "ca_trust", "ca_issue", "ca_drop":
+        operator.request(stage(name))
 
 
-@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
+@operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API, takes_over="/etc/default/vip-manager")
 def handmade_keeps_its_login(site: Site, operator: Operator) -> None:
+    """Its vip-manager gets the same one."""
+
     def with_user(**values: str) -> str:
         set_variables(site, etcd_auth=True, etcd_users=[{"name": "db", "roles": ["root"], **values}])
         return "etcd-auth.yml"
 
     first, second = site.databases
-    operator.refuses(with_user(password="first-word"), f"vip-manager on {first} has not started with a login")
-    certify(site)
-    site.run(
-        site.databases,
-        rf"""sed -i '/^etcd3:/a\  username: db\n  password: first-word' {FILE}
-        printf 'etcd-user: db\netcd-password: first-word\n' >>{VIP_FILE}""",
-    )
+    site.run(site.databases, rf"sed -i '/^etcd3:/a\  username: db\n  password: first-word' {FILE}")
     operator.request(module(site, "restart=true adopt=true"))
     operator.request(with_user(password="first-word"))
     operator.refuses(

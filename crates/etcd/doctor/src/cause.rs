@@ -535,6 +535,7 @@ fn code_of(reason: &Reason) -> &'static str {
         | Reason::Outage { .. }
         | Reason::TooManyRemovals { .. }
         | Reason::NotFenced(_)
+        | Reason::MayHaveMoved(_)
         | Reason::NotAllHealthy(_)
         | Reason::NoProgress(_)
         | Reason::Restore(_)

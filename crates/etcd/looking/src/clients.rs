@@ -7,6 +7,7 @@
 mod apps;
 pub mod attempts;
 mod auth;
+pub mod authority;
 pub mod certificates;
 mod connections;
 mod credentials;
@@ -284,6 +285,13 @@ impl Inspected {
         if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled && has_tls) {
             auth.takes_certificates = takes_certificates(client, &reach.access).await;
         }
+    }
+
+    /// The hosts of the group `etcd_clients` that are there for their Patroni, whose settings operations can edit.
+    fn imported_for_patroni(&self) -> Vec<String> {
+        let imported =
+            self.instances.iter().filter(|it| it.owner == Owner::Imported).map(|it| it.host.clone());
+        imported.filter(|host| self.api_servers.iter().all(|server| server.host != *host)).collect()
     }
 
     /// The instances of these Patronis.

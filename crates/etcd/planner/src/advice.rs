@@ -193,6 +193,7 @@ fn usual_cure(
         | Reason::OtherScheme { .. }
         | Reason::OtherUrls(_)
         | Reason::TooSmallToMove(_)
+        | Reason::MayHaveMoved(_)
         | Reason::JoinsFull(_)
         | Reason::NoLogin
         | Reason::Cut(_)

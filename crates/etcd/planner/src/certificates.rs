@@ -196,13 +196,20 @@ impl fmt::Display for CertificateRefusal {
 
 /// Whether a member trusts CAs, but none of those on the controller. There are two while the CA is replaced.
 pub fn distrusts(trusted: &str, ours: &str) -> bool {
-    let certificates = |pem: &str| -> Vec<String> {
-        let bodies =
-            pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
-        bodies.map(|body| body.split_whitespace().collect()).collect()
-    };
-    let (trusted, ours) = (certificates(trusted), certificates(ours));
+    let (trusted, ours) = (bodies(trusted), bodies(ours));
     !trusted.is_empty() && !trusted.iter().any(|it| ours.contains(it))
+}
+
+/// Whether a file of CAs lacks one of those in another.
+pub fn lacks_one(trusted: &str, wanted: &str) -> bool {
+    let trusted = bodies(trusted);
+    bodies(wanted).iter().any(|it| !trusted.contains(it))
+}
+
+fn bodies(pem: &str) -> Vec<String> {
+    let bodies =
+        pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
+    bodies.map(|body| body.split_whitespace().collect()).collect()
 }
 
 impl CertificateInput {

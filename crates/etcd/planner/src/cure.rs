@@ -129,7 +129,7 @@ impl Cure {
             Self::Client(name) => Way::Operation(Command::fixed("client").arg(name)),
             Self::SetUpPostgres => fixed("play pgsql.yml"),
             Self::RecheckVirtualIp => fixed("play pgsql.yml -t pg_vip_install -e pg_vip_recheck=true"),
-            Self::MoveToEtcd3 => fixed("play pgsql-etcd3.yml"),
+            Self::MoveToEtcd3 => fixed("sync --etcd3"),
             Self::UnpackBackup => fixed("backups --unpack-keys"),
             Self::Schedule(every) => {
                 let every = shell_always(if every.is_empty() { "never" } else { every });

@@ -154,6 +154,7 @@ pub enum Reason {
         allowed: usize,
     },
     NotFenced(Vec<String>),
+    MayHaveMoved(Vec<String>),
     NotAllHealthy(Vec<String>),
     NoProgress(Step),
     // the rules of one operation
@@ -509,6 +510,12 @@ impl fmt::Display for Reason {
             Self::NotFenced(hosts) => format!(
                 "no answer from {}: if etcd ran there, it could be a second cluster, and it may have newer data. If \
                  the inventory lacks these members, add them",
+                list(hosts)
+            ),
+            Self::MayHaveMoved(hosts) => format!(
+                "no answer from {}, which may have a new address, too, and intact data. Name each host with its new \
+                 address, in the inventory or in --host. Only if one is lost for good, name it in `quorate recover \
+                 --new-addresses --fenced`",
                 list(hosts)
             ),
             Self::NoProgress(step) => format!("this step was carried out several times, and is still needed: {step}"),

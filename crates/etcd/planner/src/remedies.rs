@@ -5,6 +5,9 @@
 /// Parts of messages, with `|` between alternatives, each with its remedy. The first row that matches counts.
 pub type Remedies = [(&'static str, &'static str)];
 
+/// How the failure of a vip-manager ends if its Patroni uses the v2 API. That has a command, and no remedy.
+pub const PATRONI_HAS_V2: &str = "its Patroni writes with the v2 API";
+
 /// For the answer to a client's request.
 pub const OF_REQUESTS: &Remedies = &[
     ("timed out|no route to host", "open the way from its host to that port"),
@@ -14,7 +17,6 @@ pub const OF_REQUESTS: &Remedies = &[
         "no answer in http/1",
         "give it the scheme of that port, such as `protocol: https`, or the port for HTTP",
     ),
-    ("writes with the v2 api", "move Patroni to its section etcd3, or give vip-manager dcs-type patroni"),
     ("private key", "give it a key in PEM without a passphrase"),
     ("user name is empty", "give it the name and the password of a user of etcd"),
     ("authentication failed", "correct its user or its password"),

@@ -167,8 +167,10 @@ impl fmt::Display for MoveRefusal {
                 format!("all members are moved together, but {} is not in this run: run it without -l", hosts.join(", "))
             }
             Self::Adopted(host) => format!(
-                "{host}: Quorate did not set this member up (etcd_keep, or a container with separate flags), so change \
-                 its URLs in its own configuration"
+                "{host}: Quorate did not set this member up, and moves only its own. To let it replace the member's files, \
+                 set `etcd_keep: false`, and run {} with the old URLs in the inventory. Then put the new ones there, and \
+                 run this command again. In a container with separate flags, change the URLs yourself",
+                Request::SYNC.command()
             ),
             Self::NoMember(host) => format!(
                 "{host}: /etc/etcd/etcd.conf does not exist or has no URLs, so there is no member to move"

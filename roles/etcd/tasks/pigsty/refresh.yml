@@ -40,3 +40,16 @@
         "on": "{{ etcd_of_pigsty }}"
         without: "{{ etcd_clientless }}"
       when: groups['infra'] | default([]) != []
+
+    # No playbook of Pigsty writes this file once the member of its host is gone.
+    - name: Update etcdctl on the hosts of former members
+      ansible.builtin.lineinfile:
+        path: /etc/profile.d/etcdctl.sh
+        regexp: ^export ETCDCTL_ENDPOINTS=
+        line: export ETCDCTL_ENDPOINTS="{{ etcd_endpoints | join(',') }}"
+        backrefs: true
+      loop: "{{ etcd_postgres_of_others | difference(etcd_of_pigsty) | difference(groups['infra'] | default([])) | sort }}"
+      delegate_to: "{{ item }}"
+      register: etcd_former_environment
+      failed_when: etcd_former_environment is failed and etcd_former_environment.rc | default(0) != 257    # the file does not exist
+      ignore_unreachable: true

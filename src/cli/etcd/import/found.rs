@@ -74,6 +74,11 @@ pub(super) struct FoundMember {
 }
 
 impl FoundMember {
+    /// Its `advertise-client-urls`.
+    pub(super) fn advertised(&self) -> Option<&str> {
+        self.seen.as_ref().ok()?.1.next("advertise-client-urls")
+    }
+
     fn new(name: &str, peer: &Endpoint, seen: Result<(String, Setup), String>) -> Self {
         let client = seen.as_ref().ok().map(|(_, setup)| client_url(setup));
         // one of the URLs may be of no use to other hosts

@@ -5,9 +5,9 @@
 use super::found::FoundMember;
 use quorate_etcd::{Access, MemberClient};
 use quorate_looking::discovery::is_other_machine;
-use quorate_looking::patroni::host::Instance;
+use quorate_looking::patroni::host::{Instance, pairs};
 use quorate_looking::patroni::keys;
-use quorate_planner::clients::endpoints::{Known, pair};
+use quorate_planner::clients::endpoints::{Known, is_loopback, pair};
 use std::collections::BTreeSet;
 
 /// The hosts, from the Patronis on those of the members, and from the keys of the member at `url`.
@@ -21,7 +21,10 @@ pub(super) async fn hosts(
         let name = if it.address.contains(':') { format!("[{}]", it.address) } else { it.address.clone() };
         (pair(&format!("{name}:{}", it.client_port)), Some(it.address.clone()))
     };
-    let known = Known(members.iter().map(endpoint).collect());
+    // on a host with a new address, the member's settings have the old one, as Patroni's do
+    let advertised = members.iter().filter_map(FoundMember::advertised).flat_map(pairs);
+    let advertised = advertised.filter(|it| !is_loopback(it)).map(|it| (it, None));
+    let known = Known(advertised.chain(members.iter().map(endpoint)).collect());
     let live =
         async { keys::live(&MemberClient::connect(&url.parse().ok()?, access).await.ok()?).await.ok() };
     let (mut live, mut hosts) = (live.await.unwrap_or_default(), BTreeSet::new());

@@ -98,6 +98,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
             flag("yes", Effect::Sets("etcd_sync_confirmed=true"), "On a terminal: do not wait ten seconds before a member is removed"),
             flag("rename", Effect::Sets("etcd_sync_rename=true"), "Confirm that running members get the names that etcd_cluster and etcd_seq now give them"),
             flag("clients", Effect::Runs("etcd-clients.yml"), "Change no member: only update the endpoints of clients, and restart a Patroni or vip-manager that does not work"),
+            flag("etcd3", Effect::Runs("pgsql-etcd3.yml"), "Change no member: move each Patroni that uses etcd's v2 API to its section etcd3, while PostgreSQL keeps its primary"),
         ],
         details: "A new host in the inventory gets a member, and the member of a deleted host is removed. A host that has lost its data gets a new member. If the run is interrupted, the same command finishes it.",
     ),
@@ -194,7 +195,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
         sets: &["etcd_cert=renew"],
         flags: &[
             flag("expiring", Effect::Sets("etcd_cert="), "Renew only those that expire within pki_renew_days"),
-            flag("ca", Effect::Sets("etcd_cert=ca"), "Replace the CA, too, which locks out clients that Quorate did not set up. Members restart twice, one by one; all at once if the CA has expired or is lost"),
+            flag("ca", Effect::Sets("etcd_cert=ca"), "Replace the CA, too, which locks out clients outside the inventory. Members restart twice, one by one; all at once if the CA has expired or is lost"),
             flag("yes", Effect::Sets("etcd_cert_confirmed=true"), "With --ca: do not ask on a terminal"),
             flag("requests", Effect::Runs("etcd-csr.yml"), "Only write signing requests, for a company's CA"),
         ],

@@ -2,7 +2,7 @@
 
 use quorate_host::clients::{ClientTrace, TracedProcess};
 use quorate_planner::clients::{Fault, Severity};
-use quorate_planner::{Kind, advise};
+use quorate_planner::{Cure, Kind, advise};
 
 use crate::cause::Cause;
 use crate::cluster::Cluster;
@@ -50,7 +50,7 @@ pub(super) fn findings(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
         trace.process == TracedProcess::InDoubt || trace.unreached.is_some()
     };
     let troubled: Vec<_> = cluster.traces.iter().filter(is_troubled).collect();
-    let mut all: Vec<Finding> = troubled.iter().copied().filter_map(own_words).collect();
+    let mut all: Vec<Finding> = troubled.iter().copied().filter_map(|it| own_words(cluster, it)).collect();
     all.retain(|finding| !is_named || !is_request(finding));
     if !all.is_empty() && all.len() == troubled.len() {
         let symptoms = faults.iter().filter(|fault| fault.lacks_cause());
@@ -88,9 +88,13 @@ fn difference(cluster: &Cluster, (client, trace): &(String, ClientTrace)) -> Opt
     Some(finding.provided(format!("the usual cure: {remedy}; to check")).only(Step::Repeat))
 }
 
-fn own_words((client, trace): &(String, ClientTrace)) -> Option<Finding> {
+fn own_words(cluster: &Cluster, (client, trace): &(String, ClientTrace)) -> Option<Finding> {
     let client = client.clone();
     let (cause, remedy) = if let Some(why) = trace.failure.clone() {
+        if why.ends_with(remedies::PATRONI_HAS_V2) {
+            let finding = crate::treatment::finding(Kind::Down, Cause::RequestFails { client, why });
+            return Some(finding.operate(cluster, Cure::MoveToEtcd3));
+        }
         let remedy = remedies::find(OF_REQUESTS, &why).unwrap_or("correct that");
         (Cause::RequestFails { client, why }, remedy)
     } else if let Some(why) = trace.unreached.clone() {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use quorate_host::surroundings::Probe;
 use quorate_planner::endpoint::Endpoint;
-use quorate_planner::{Kind, Limits, Reason};
+use quorate_planner::{Cure, Kind, Limits, Reason, advise};
 
 use super::set_everywhere;
 use crate::cause::{Cause, Trouble};
@@ -194,8 +194,17 @@ pub(super) fn new_addresses(cluster: &Cluster) -> Option<Finding> {
     }
     let problems = &cluster.planned;
     let is_stale = problems.iter().any(|problem| matches!(*problem.reason, Reason::OldAddresses(_)));
-    let first =
-        problems.iter().find(|problem| problem.advice.is_some()).filter(|_| is_stale || !moved.is_empty())?;
+    if !is_stale && moved.is_empty() {
+        return None;
+    }
+    if let Err(Some(reason @ Reason::MayHaveMoved(_))) =
+        advise(&cluster.facts, &cluster.inventory, Cure::NewAddresses)
+    {
+        return Some(
+            finding.shown_by([reason.to_string()]).provided("once all hosts are named").only(Step::Repeat),
+        );
+    }
+    let first = problems.iter().find(|problem| problem.advice.is_some())?;
     let finding =
         finding.shown_by([first.reason.to_string()]).provided("unless the old addresses can come back");
     Some(finding.follow(first.advice.as_ref()?))

@@ -15,7 +15,12 @@ use quorate_vars::{TaskScope, render};
 /// `request: auth`.
 pub(super) async fn prepare(session: &mut EtcdSession<'_>) -> Result<Dict, TaskFailure> {
     let context = EtcdContext::of(session.call);
-    let wanted = wanted(session, &context)?;
+    let mut wanted = wanted(session, &context)?;
+    if wanted.users.is_empty() && !wanted.other_clients.is_empty() {
+        let inspected = inspect(&context, session.cluster.name(), &[], script::TIMEOUT).await;
+        let get_logins = inspected.imported_for_patroni();
+        wanted.other_clients.retain(|host| !get_logins.contains(host));
+    }
     let mut facts = with_auth(session, &Inspected::default()).await?.auth.unwrap_or_default();
     facts.members = certificates::member_names(&context, &session.cluster, script::TIMEOUT).await;
     let steps = auth::prepare(&facts, &wanted).map_err(refused)?;

@@ -59,11 +59,11 @@ pub fn project(scope: &TaskScope) -> PathBuf {
 }
 
 /// A folder on the controller: the one in a variable, or else one beside the inventory.
-pub(crate) fn folder(scope: &TaskScope, variable: &str, default: &str) -> PathBuf {
+pub fn folder(scope: &TaskScope, variable: &str, default: &str) -> PathBuf {
     text(scope, variable).map_or_else(|| project(scope).join(default), PathBuf::from)
 }
 
-fn all_in(pem: &str) -> Vec<Certificate> {
+pub(super) fn all_in(pem: &str) -> Vec<Certificate> {
     let blocks = pem.split_inclusive("-----END CERTIFICATE-----");
     blocks.filter_map(|block| Certificate::load(block.as_bytes()).ok()).collect()
 }

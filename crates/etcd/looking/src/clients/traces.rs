@@ -286,9 +286,10 @@ async fn repeat_for_vip_manager(
             Ok(format!("{url} answers `{awaited}` for {key}, as it expects"))
         }
         Ok(Some(_)) => Ok(format!("{url} answers another value than `{awaited}` for {key}")),
-        Ok(None) if patroni.api == Api::V2 => {
-            Err(format!("it reads {key} with etcd's v3 API, and its Patroni writes with the v2 API"))
-        }
+        Ok(None) if patroni.api == Api::V2 => Err(format!(
+            "it reads {key} with etcd's v3 API, and {}",
+            quorate_planner::remedies::PATRONI_HAS_V2
+        )),
         Ok(None) if *key == leader => Ok(format!("{url} has no key {key}")),
         Ok(None) => Err(format!("it asks for {key}, and its Patroni writes {leader}")),
         Err(why) => Err(format!("its request to {url} fails: {why}")),

@@ -509,17 +509,6 @@ impl Instance {
         script::run(context, &self.host, &script, &[path, &replaces.to_string()], text).await.map(drop)
     }
 
-    /// Gives its file and that of its vip-manager the contents that they had when it was inspected.
-    pub async fn put_back(&self, context: &EtcdContext) -> Result<(), ScriptError> {
-        let of_vip = self.vip.as_ref().map(|vip| (&vip.config, &self.vip_text));
-        for (path, text) in
-            of_vip.into_iter().chain([(&self.config, &self.text)]).filter(|it| !it.0.is_empty())
-        {
-            self.write(context, path, text, r#"sync "$new"; mv -T "$new" "$file""#, false).await?;
-        }
-        Ok(())
-    }
-
     /// Restarts Patroni, and leaves PostgreSQL running.
     pub async fn restart_patroni(&self, context: &EtcdContext) -> Result<(), TaskFailure> {
         let script = r#"process=$(systemctl show --value -p MainPID "$1")

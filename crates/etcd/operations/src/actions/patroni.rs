@@ -11,9 +11,11 @@
 //! write ([`adopted`]), and which Patroni restarts next (`quorate_planner::clients`). The steps of `pgsql.yml` are
 //! [`examine`], [`roll`] and [`verify`]; its roles render the files.
 
+mod access;
 mod adopted;
 mod change;
 mod dynamic;
+mod edits;
 mod examine;
 mod files;
 mod machine;
@@ -43,7 +45,7 @@ use quorate_planner::command::{REFRESH, STATUS};
 use quorate_run::task::TaskFailure;
 use quorate_value::quote::shell;
 use quorate_value::{Dict, Value, dict};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// The time that vip-manager gets to move the address, after its start or a switchover.
@@ -93,6 +95,8 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
         unread: None,
         changes: Vec::new(),
         restarted: Vec::new(),
+        edited: BTreeSet::new(),
+        broken: Vec::new(),
         warnings: Vec::new(),
     };
 
@@ -171,6 +175,10 @@ struct Work<'a> {
     changes: Vec<String>,
     /// For the line of a tag: each with `service` and `host`.
     restarted: Vec<Value>,
+    /// The files of others whose edit is not verified yet, for the present PostgreSQL cluster, each after its host.
+    edited: BTreeSet<(String, String)>,
+    /// The hosts whose programs were seen not to work.
+    broken: Vec<String>,
     warnings: Vec<String>,
 }
 
@@ -292,29 +300,47 @@ impl Work<'_> {
 
     /// `state: working`.
     async fn follow(&mut self, all: &[Instance]) -> Result<(), TaskFailure> {
-        let mut instances = Vec::new();
+        let (mut instances, demand) = (Vec::new(), Box::pin(self.demand(all)).await?);
+        self.edited.clear();
         for instance in all {
-            let mut instance = instance.clone();
-            if !self.endpoints.is_empty() {
-                instance = self.update_vip_manager(&instance).await?;
-                if self.adopts {
-                    instance = self.update_members(&instance).await?;
-                }
-            }
-            self.check_members(&instance)?;
-            instances.extend((instance.api == Api::V3).then_some(instance));
+            let instance = Box::pin(self.update(instance, demand.as_ref())).await?;
+            instances.push(instance);
         }
+        Box::pin(self.start_corrected(&mut instances)).await?;
+        instances.iter().try_for_each(|it| self.check_members(it))?;
+        instances.retain(|it| it.api == Api::V3);
         if instances.is_empty() {
             return Ok(());
         }
         let (instances, history) = (instances.as_slice(), self.store.history().await?);
         let keys = self.store.read(&instances[0].prefix).await?;
-        let outdated = instances.iter().map(|it| self.outdated(it, &history, &keys)).collect();
-        let restarted = self.restart_patronis(instances, outdated, true).await;
+        let outdated: Vec<_> = instances.iter().map(|it| self.outdated(it, &history, &keys)).collect();
+
+        // the roles verify their own changes
+        let reads_file =
+            |it: &Instance| it.runs() && !it.managed && !it.knows_config && self.writes_file_of(it);
+        let is_verified = !self.call.check && (instances.iter().any(reads_file) || !self.edited.is_empty());
+        let before = if is_verified { Some(Box::pin(self.try_replication(instances)).await) } else { None };
+
+        let mut restarted = self.restart_patronis(instances, outdated, true).await;
+        if let (Ok(()), Some(before)) = (&restarted, &before) {
+            restarted = Box::pin(self.check_replication(instances, before)).await;
+        }
+        if let Err(failure) = restarted {
+            restarted = Err(self.take_edits_back(all, failure).await);
+        }
         let resumed = self.resume(instances).await;
         restarted.and(resumed)?;
         self.check_fences(instances).await?;
-        self.place_address(instances, &history).await?;
+        if let Err(failure) = self.place_address(instances, &history).await {
+            return Err(self.take_edits_back(all, failure).await);
+        }
+        for (host, path) in &self.edited {
+            self.drop_rollback(host, &[path]).await.map_err(TaskFailure::action)?;
+        }
+        for instance in instances.iter().filter(|_| demand.is_some()) {
+            self.sweep(instance).await?;
+        }
         if !self.call.check {
             let ours = instances.iter().filter(|it| self.is_in_charge(it));
             join_all(ours.map(|instance| instance.record(&self.context, &history))).await;
@@ -573,6 +599,7 @@ impl Work<'_> {
         let mut problems = Vec::new();
         for (instance, progress) in instances.iter().zip(progress) {
             let host = &instance.host;
+            self.broken.extend((progress.verdict != Verdict::Works).then(|| host.clone()));
             match (progress.verdict, instance.runs()) {
                 (Verdict::Works, true) if progress.due().is_some() => {
                     problems.push(format!("Patroni on {host} was not restarted yet: see `patronictl list`"));
@@ -631,7 +658,12 @@ impl Work<'_> {
                     let why = match wrong {
                         _ if vip.state == UnitState::Stopped || restarted.contains(host) => None,
                         _ if !vip.knows_config && (instance.is_vip_edited || self.lets_pigsty_write()) => {
-                            Some("it has started with other endpoints")
+                            Some("it has started with other settings for etcd")
+                        }
+                        _ if self.store.session.args.text("gives") == "ca"
+                            && vip.credentials.are_unread() =>
+                        {
+                            Some("it has started with other certificates")
                         }
                         _ if (self.restart || is_behind) && !vip.endpoints.is_empty() => {
                             Some("it may watch revisions that etcd no longer has")
@@ -650,6 +682,8 @@ impl Work<'_> {
                         since = Instant::now();
                     }
                     let astray = instance.astray_vip_manager(&self.store.known()).map(|it| it.to_string());
+                    self.broken.retain(|it| it != host);
+                    self.broken.extend((astray.is_some() || wrong.is_some()).then(|| host.clone()));
                     problem = problem.or(astray).or(wrong.map(|fault| {
                         format!(
                             "vip-manager on {host} does not work: {fault}. Start it, or fix the cause that `journalctl -u \

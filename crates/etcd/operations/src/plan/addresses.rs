@@ -1,4 +1,5 @@
-//! `quorate recover --new-addresses`: writes the new addresses of hosts into the files of imported members.
+//! `quorate recover --new-addresses`: writes the new addresses of hosts into the files of imported members, and of
+//! the Patronis and vip-managers that `pgsql.yml` has not set up.
 //!
 //! **Invariants.** Nothing is written before the plan is confirmed, and each changed file keeps a copy. No key leaves its
 //! machine: a certificate is signed where the CA's key is.
@@ -13,17 +14,20 @@ use quorate_etcd::SpecMember;
 use quorate_host::Question;
 use quorate_host::surroundings::Certificate;
 use quorate_looking::backups::{hosts, relative};
-use quorate_looking::clients::script;
+use quorate_looking::clients::{self, script};
 use quorate_looking::context::cluster::{Cluster, EtcdContext};
 use quorate_looking::discovery::host::{Host, PATIENCE};
 use quorate_looking::discovery::{self, Found};
 use quorate_looking::inventory::process_arguments;
+use quorate_looking::patroni::host::Instance;
 use quorate_looking::report;
+use quorate_planner::clients::configuration::File;
 use quorate_planner::{Facts, Inventory, NewAddress};
 use quorate_protocol::Job;
 use quorate_value::{Dict, dict};
 use std::net::IpAddr;
 use std::path::Path;
+use zeroize::Zeroizing;
 
 const COPY_FILE: &str = r#"[ -e "$1$2" ] || cp -p -- "$1" "$1$2""#;
 const COPY_CONTAINER: &str =
@@ -46,6 +50,8 @@ pub(super) struct Rewrite {
     settings: Vec<(String, Dict)>,
     /// Hosts, each with the `process` of its container and the new flags.
     containers: Vec<(String, Dict)>,
+    /// Patronis, each with the path of its file or that of its vip-manager, and the new text.
+    clients: Vec<(Instance, String, Zeroizing<String>)>,
 }
 
 /// A member with its certificates and CAs.
@@ -92,7 +98,40 @@ impl Rewrite {
             let known = if has_swap { std::slice::from_ref(own) } else { &moved };
             rewrite.add_settings(&member.found, own, known).await.map_err(failed)?;
         }
+        if !moved.is_empty() {
+            rewrite.add_clients(context, cluster, &moved, has_swap).await;
+        }
         Ok(rewrite)
+    }
+
+    /// The programs restart once the cluster serves again.
+    async fn add_clients(
+        &mut self,
+        context: &EtcdContext,
+        cluster: &Cluster,
+        moved: &[NewAddress],
+        has_swap: bool,
+    ) {
+        let hosts = clients::hosts(context, cluster.name());
+        let found = join_all(hosts.iter().map(|host| Instance::inspect(context, host))).await;
+        for instance in found.into_iter().flatten().flatten() {
+            let host = &instance.host;
+            let known = moved.iter().filter(|one| !has_swap || one.host == *host);
+            let known: Vec<(&str, &str)> = known.map(|one| (one.old.as_str(), one.new.as_str())).collect();
+
+            let own = (!instance.managed).then_some((File::Patroni, &instance.config, &instance.text));
+            let vip = instance.vip.as_ref().filter(|vip| !vip.managed);
+            let vip = vip.map(|vip| (File::VipManager, &vip.config, &instance.vip_text));
+            for (file, path, text) in own.into_iter().chain(vip) {
+                let new = Zeroizing::new(file.with_addresses(text, &known));
+                // its lines may have passwords
+                if new != *text {
+                    self.notes
+                        .push(format!("{host}: {path} gets the new addresses in place of the old ones"));
+                    self.clients.push((instance.clone(), path.clone(), new));
+                }
+            }
+        }
     }
 
     fn changes(&self, host: &str, path: &str) -> bool {
@@ -165,6 +204,10 @@ impl Rewrite {
     /// Returns whether anything was changed.
     pub(super) async fn apply(&self, context: &EtcdContext) -> Result<bool, String> {
         let suffix = copy_suffix();
+        for (instance, path, text) in &self.clients {
+            let written = instance.write(context, path, text, "", true).await;
+            written.map_err(|why| format!("cannot change {path} on {}: {why}", instance.host))?;
+        }
         for host in &self.stops {
             let process = process_arguments(&context.scope(host)).get("process").cloned();
             let args = dict! {"state" => "stopped", "kill" => true, "process" => process};

@@ -9,7 +9,7 @@
 mod playbook;
 
 use futures::future::join_all;
-use playbook::Playbook;
+use playbook::{Outcome, Playbook};
 use quorate_looking::clients::{group, postgres_of_others};
 use quorate_looking::context::cluster::{EtcdContext, flag, value};
 use quorate_looking::patroni::host::{self, Instance};
@@ -137,18 +137,20 @@ impl Writer<'_, '_> {
         self.preview.extend_from_slice(differences);
     }
 
+    async fn run(&self, playbook: &Playbook, is_preview: bool) -> Result<Outcome, TaskFailure> {
+        playbook.run(&EtcdContext::of(self.session.call), is_preview).await.map_err(|why| {
+            TaskFailure::action(format!(
+                "Pigsty's playbook has failed: {playbook}: {why}. Correct that, then run the same command again"
+            ))
+        })
+    }
+
     async fn render(&mut self, line: Line, hosts: &[String]) -> Result<(), TaskFailure> {
         if hosts.is_empty() {
             return Ok(());
         }
-        let (playbook, is_preview) = (self.playbook(line, hosts), self.session.call.check);
-        let context = EtcdContext::of(self.session.call);
-
-        let outcome = playbook.run(&context, is_preview).await.map_err(|why| {
-            TaskFailure::action(format!(
-                "Pigsty's playbook has failed: {playbook}: {why}. Correct that, then run the same command again"
-            ))
-        })?;
+        let playbook = self.playbook(line, hosts);
+        let outcome = self.run(&playbook, self.session.call.check).await?;
         if outcome.has_changed {
             self.record(&playbook, &outcome.differences);
         }
@@ -199,7 +201,8 @@ impl Writer<'_, '_> {
         Ok(())
     }
 
-    /// The line applies all edits of the inventory to a Patroni, so it runs only where the endpoints are wrong.
+    /// The line applies all edits of the inventory to a Patroni, so it runs only where the endpoints are wrong, and only
+    /// if nothing else would change. Otherwise the next task edits the lists in place.
     async fn update_clients(&mut self) -> Result<(), TaskFailure> {
         let context = EtcdContext::of(self.session.call);
         let without = self.session.args.strings("without");
@@ -219,18 +222,37 @@ impl Writer<'_, '_> {
         }
         hosts.dedup();
 
-        self.render(self.checkout.generation.clients, &hosts).await?;
         if hosts.is_empty() {
             return Ok(());
         }
+
+        let playbook = self.playbook(self.checkout.generation.clients, &hosts);
+        let preview = self.run(&playbook, true).await?;
+        let present =
+            before.iter().flat_map(|it| it.vip.iter().flat_map(|vip| &vip.endpoints).chain(&it.endpoints));
+        let lists: Vec<&str> = present.chain(&wanted).map(String::as_str).chain(["dcs-endpoints"]).collect();
+        let has_other_edits = preview.changes_lines_without(&lists);
+        if has_other_edits {
+            let note = format!(
+                "Patroni and vip-manager on {} get only the new members, since {playbook} would apply other edits, too",
+                hosts.join(", ")
+            );
+            self.report.push(note.clone());
+            self.preview.push(note);
+        }
         if self.session.call.check {
+            if !has_other_edits {
+                self.record(&playbook, &preview.differences);
+            }
             self.preview
                 .push("then Patroni and vip-manager restart there, while PostgreSQL keeps running".into());
+        }
+        if has_other_edits || self.session.call.check {
             return Ok(());
         }
 
+        self.render(playbook.line, &hosts).await?;
         let after = patronis(&context, &hosts).await?;
-        keep_logins(&context, &before, &after).await?;
 
         // Otherwise the next task would edit these files.
         let seen = self.session.reach.observe().await;
@@ -247,51 +269,6 @@ impl Writer<'_, '_> {
         }
         Ok(())
     }
-}
-
-/// Puts the former files back if a Patroni has got a login that etcd rejects, or the keys of another cluster.
-async fn keep_logins(
-    context: &EtcdContext,
-    before: &[Instance],
-    after: &[Instance],
-) -> Result<(), TaskFailure> {
-    let former = |new: &Instance| before.iter().find(|old| old.host == new.host && old.config == new.config);
-    let pairs: Vec<(&Instance, &Instance)> =
-        after.iter().filter_map(|new| Some((former(new)?, new))).collect();
-
-    let mut why = None;
-    for (old, new) in &pairs {
-        if old.key() != new.key() {
-            why = Some(format!(
-                "Patroni on {} would get the key {} in place of {}",
-                new.host,
-                new.key(),
-                old.key()
-            ));
-        } else if (&old.user, &old.password) != (&new.user, &new.password)
-            && let Err(error) = new.patronictl(context, "list -f json").await
-        {
-            why = Some(format!(
-                "Patroni on {} would get another login (pg_etcd_password), which fails: {error}",
-                new.host
-            ));
-        }
-    }
-    let Some(why) = why else { return Ok(()) };
-
-    for (old, _) in pairs {
-        old.put_back(context).await.map_err(|error| {
-            TaskFailure::action(format!(
-                "{why}. Its former file on {} could not be put back: {error}",
-                old.host
-            ))
-        })?;
-    }
-    Err(TaskFailure::action(format!(
-        "{why}. The files of Patroni and vip-manager are as before. Take that edit of the inventory back, and run the same \
-         command again; apply the edit afterwards, with Pigsty's pgsql.yml"
-    ))
-    .because(FailureCause::Refused))
 }
 
 /// The Patronis on those of these hosts that answer.

@@ -1,6 +1,10 @@
 //! Changes the settings for etcd in the file of a Patroni or vip-manager that Quorate did not install. All other lines,
 //! comments and line ends stay as they are.
 
+use std::ops::Range;
+
+use quorate_value::{Value, to_json};
+
 /// The comment on each changed line, which is only for people.
 pub const MARK: &str = "# changed by Quorate";
 
@@ -44,15 +48,84 @@ pub fn with_etcd3(text: &str) -> Option<String> {
 
 /// The configuration with these members in the section `etcd3`. `None` unless it has `host` or `hosts` there.
 pub fn with_hosts(text: &str, hosts: &[String]) -> Option<String> {
-    let (lines, header) = section(text, "etcd3:")?;
-    let entries = entries(&lines).filter(|(at, _)| *at > header).take_while(|(_, line)| indent(line) > 0);
-    replace(&lines, entries, &["hosts:", "host:"], &format!("\"{}\"", hosts.join(",")))
+    File::Patroni.with(text, "hosts", &quoted(&hosts.join(",")))
 }
 
 /// The configuration of a vip-manager with these URLs. `None` unless it has `dcs-endpoints`.
 pub fn with_dcs_endpoints(text: &str, urls: &[String]) -> Option<String> {
-    let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    replace(&lines, entries(&lines), &["dcs-endpoints:"], &format!("[\"{}\"]", urls.join("\", \"")))
+    let urls: Vec<String> = urls.iter().map(|url| quoted(url)).collect();
+    File::VipManager.with(text, "dcs-endpoints", &format!("[{}]", urls.join(", ")))
+}
+
+/// Whose configuration a text is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum File {
+    /// Patroni's, with the settings for etcd in the section `etcd3`.
+    Patroni,
+    /// vip-manager's, which has no sections.
+    VipManager,
+}
+
+impl File {
+    /// The configuration with this text for a setting for etcd. `None` unless it has a list of members.
+    pub fn with_setting(self, text: &str, name: &str, value: &str) -> Option<String> {
+        self.with(text, name, &quoted(value))
+    }
+
+    /// A new setting comes before the list of members. The value is YAML.
+    fn with(self, text: &str, name: &str, value: &str) -> Option<String> {
+        let (lines, mapping, list): (_, Vec<_>, &[&str]) = if self == Self::Patroni {
+            let (lines, header) = section(text, "etcd3:")?;
+            let below = entries(&lines).filter(|(at, _)| *at > header);
+            let mapping = below.take_while(|(_, line)| indent(line) > 0).collect();
+            (lines, mapping, &["hosts", "host"])
+        } else {
+            let lines: Vec<&str> = text.split_inclusive('\n').collect();
+            let mapping = entries(&lines).collect();
+            (lines, mapping, &["dcs-endpoints"])
+        };
+
+        let (depth, members) = (indent(mapping.first()?.1), place(&mapping, list)?);
+        let own = if list.contains(&name) { Some(members.clone()) } else { place(&mapping, &[name]) };
+        let Range { start, end: rest } = own.unwrap_or(members.start..members.start);
+        let line = format!("{}{name}: {value}  {MARK}{}", " ".repeat(depth), end(lines[0]));
+        Some(lines[..start].concat() + &line + &lines[rest..].concat())
+    }
+
+    /// The configuration with new addresses in place of old ones. The lines that name an instance stay, since its keys
+    /// and its replication slot have that name.
+    pub fn with_addresses(self, text: &str, moved: &[(&str, &str)]) -> String {
+        let is_of_word = |sign: char| sign.is_alphanumeric() || matches!(sign, '.' | '-' | '_');
+        let mut edited = String::new();
+        for line in text.split_inclusive('\n') {
+            let mut rest = line;
+            while let Some(first) = rest.chars().next() {
+                let before = &line[..line.len() - rest.len()];
+                let is_address = |(old, _): &&(&str, &str)| {
+                    let Some(after) = rest.strip_prefix(old) else { return false };
+                    let is_longer = before.ends_with(is_of_word)
+                        || after.starts_with(is_of_word)
+                        || old.contains(':') && (before.ends_with(':') || after.starts_with(':'));
+                    let is_in_url = before.trim_end_matches('[').ends_with("//");
+                    let is_meant = self == Self::Patroni
+                        && !before.ends_with('/')
+                        && !["name:", "scope:"].iter().any(|key| line.starts_with(key));
+                    !is_longer && (is_in_url || is_meant)
+                };
+                let (old, new) = moved.iter().find(is_address).copied().unwrap_or_else(|| {
+                    let sign = &rest[..first.len_utf8()];
+                    (sign, sign)
+                });
+                edited.push_str(new);
+                rest = &rest[old.len()..];
+            }
+        }
+        edited
+    }
+}
+
+fn quoted(text: &str) -> String {
+    to_json(&Value::from(text))
 }
 
 /// The lines that are not blank, with their indexes.
@@ -60,24 +133,18 @@ fn entries<'a>(lines: &[&'a str]) -> impl Iterator<Item = (usize, &'a str)> {
     lines.iter().copied().enumerate().filter(|(_, line)| !is_blank(line))
 }
 
-/// Replaces the entry of a mapping that has one of the `keys` by one with the first key.
-fn replace<'a>(
-    lines: &[&str],
-    mapping: impl Iterator<Item = (usize, &'a str)>,
-    keys: &[&str],
-    value: &str,
-) -> Option<String> {
-    let entries: Vec<(usize, &str)> = mapping.collect();
-    let depth = indent(entries.first()?.1);
-    let is_list = |line: &str| keys.iter().any(|key| line.get(depth..).is_some_and(|it| it.starts_with(key)));
-    let mut rest = entries.iter().skip_while(|(_, line)| !is_list(line));
+/// The lines of the entry of a mapping that has one of the `keys`.
+fn place(mapping: &[(usize, &str)], keys: &[&str]) -> Option<Range<usize>> {
+    let depth = indent(mapping.first()?.1);
+    let has_key = |line: &str| {
+        line.get(depth..).and_then(|it| it.split_once(':')).is_some_and(|(key, _)| keys.contains(&key))
+    };
+    let mut rest = mapping.iter().skip_while(|(_, line)| !has_key(line));
     let first = rest.next()?.0;
     let items = rest.take_while(|(_, line)| {
         indent(line) > depth || ["- ", "]"].iter().any(|it| line.trim_start().starts_with(it))
     });
-    let last = items.last().map_or(first, |(at, _)| *at);
-    let line = format!("{}{} {value}  {MARK}{}", " ".repeat(depth), keys[0], end(lines[0]));
-    Some(lines[..first].concat() + &line + &lines[last + 1..].concat())
+    Some(first..items.last().map_or(first, |(at, _)| *at) + 1)
 }
 
 #[cfg(test)]
@@ -110,6 +177,37 @@ mod tests {
             );
         }
         assert_eq!(with_dcs_endpoints("ip: y\n", &[]), None);
+    }
+
+    #[test]
+    fn setting_is_replaced_or_added_in_its_section() {
+        let around = |lines: &str| format!("restapi:\n  cert: own\netcd3:\n{lines}  hosts: a\n  cacert: x\n");
+        let expected = around(&format!("  cert: \"#\\\"\"  {MARK}\n"));
+        for lines in ["", "  cert: old\n", "  cert:\n    old\n"] {
+            assert_eq!(File::Patroni.with_setting(&around(lines), "cert", "#\"").as_ref(), Some(&expected));
+        }
+        assert_eq!(
+            File::VipManager.with_setting("---\ndcs-endpoints:\n- a", "etcd-user", "u"),
+            Some(format!("---\netcd-user: \"u\"  {MARK}\ndcs-endpoints:\n- a"))
+        );
+    }
+
+    #[test]
+    fn whole_addresses_move_once_and_names_stay() {
+        let moved = [("10.0.0.1", "10.0.0.2"), ("10.0.0.2", "10.0.0.3"), ("db1", "pg1"), ("fd::1", "fd::9")];
+        for (file, old, new) in [
+            (
+                File::Patroni,
+                "  hosts: 10.0.0.1:1,10.0.0.2:1,10.0.0.12:1",
+                "  hosts: 10.0.0.2:1,10.0.0.3:1,10.0.0.12:1",
+            ),
+            (File::Patroni, "  - host all all 10.0.0.1/32 md5 # ä", "  - host all all 10.0.0.2/32 md5 # ä"),
+            (File::Patroni, "name: db1\n  a: db1:1 /data/db1 db1.x", "name: db1\n  a: pg1:1 /data/db1 db1.x"),
+            (File::Patroni, "  a: '[fd::1]:1,[fd::1:5]:1'", "  a: '[fd::9]:1,[fd::1:5]:1'"),
+            (File::VipManager, "trigger-value: db1\n- http://db1:1", "trigger-value: db1\n- http://pg1:1"),
+        ] {
+            assert_eq!(file.with_addresses(old, &moved), new);
+        }
     }
 
     #[test]

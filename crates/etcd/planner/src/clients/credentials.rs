@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::LazyLock;
 
 use super::apps::App;
-use super::{Clients, Program, departure};
+use super::{Clients, Owner, Program, departure};
 use crate::certificates::distrusts;
 
 /// A hash of a password, with a key that only this process has. So the facts have no secret.
@@ -50,16 +50,38 @@ impl Credentials {
         Self { password: password.map(Fingerprint::of), ca: ca.map(file), certificate: certificate.map(file) }
     }
 
+    /// Whether a file has changed since the program read it.
+    pub fn are_unread(&self) -> bool {
+        self.ca.iter().chain(&self.certificate).any(|file| file.is_unread)
+    }
+
     /// Both files, if their paths are absolute.
     pub fn files(&mut self) -> impl Iterator<Item = &mut PemFile> {
         self.ca.iter_mut().chain(&mut self.certificate).filter(|file| file.path.starts_with('/'))
     }
 }
 
+/// The user that Quorate creates for the Patronis of others whose keys have this prefix.
+pub fn own_user(prefix: &str) -> String {
+    format!("patroni{}", prefix.trim_end_matches('/').replace('/', "-"))
+}
+
+/// Whether an operation can edit the file of a program, and restart it.
+fn follows(program: &Program<'_>) -> bool {
+    program.patroni.owner == Owner::Imported
+        && program.has_list
+        && (!program.is_patroni || super::operations::restartable(program.patroni).is_ok())
+}
+
+/// The programs that only their owner can change.
+fn by_hand(clients: &Clients) -> impl Iterator<Item = Program<'_>> {
+    clients.found().filter(|it| !follows(it))
+}
+
 /// If the CA is replaced in one run. That `has_stages` unless the old CA is lost or has expired.
 pub fn cut_off_by_ca(clients: &Clients, apps: &[App], has_stages: bool) -> Vec<String> {
     let hosts = |is_patroni| {
-        clients.found().filter(move |it| it.is_patroni == is_patroni).map(|it| it.patroni.host.as_str())
+        by_hand(clients).filter(move |it| it.is_patroni == is_patroni).map(|it| it.patroni.host.as_str())
     };
     let kinds: [(&str, Vec<&str>); 3] = [
         ("Patroni on", hosts(true).chain(clients.registered().map(|it| it.host.as_str())).collect()),
@@ -89,7 +111,7 @@ pub fn cut_off_by_issue(clients: &Clients, both: &str, new: &str) -> Vec<String>
         }
         Some(file) => unread(it, file),
     };
-    clients.found().filter(|it| it.has_tls).filter_map(why).collect()
+    by_hand(clients).filter(|it| it.has_tls).filter_map(why).collect()
 }
 
 /// If the members accept only certificates for which `is_new` is true.
@@ -101,7 +123,7 @@ pub fn cut_off_by_drop(clients: &Clients, is_new: impl Fn(&str) -> bool) -> Vec<
             file.path
         )),
     };
-    clients.found().filter(|it| it.has_tls).filter_map(why).collect()
+    by_hand(clients).filter(|it| it.has_tls).filter_map(why).collect()
 }
 
 fn unread(program: Program<'_>, file: &PemFile) -> Option<String> {
@@ -111,7 +133,9 @@ fn unread(program: Program<'_>, file: &PemFile) -> Option<String> {
 
 /// If authentication is turned on, and these `users` exist then.
 pub fn cut_off_by_auth(clients: &Clients, users: &[String]) -> Vec<String> {
-    let why = |it: Program<'_>| match it.user.filter(|_| it.knows_config) {
+    let why = |it: Program<'_>| match it.user.filter(|_| it.knows_config || follows(&it)) {
+        _ if follows(&it) && it.credentials.password.is_none() => None,
+        Some(user) if follows(&it) && user == own_user(&it.patroni.prefix) => None,
         Some(user) if users.iter().any(|it| it == user) => None,
         Some(user) => Some(format!("{it} logs in as {user}, which is no user: add it to etcd_users")),
         None => Some(format!(
@@ -198,6 +222,35 @@ mod tests {
                 .concat()
                 .starts_with("Patroni on p has not started with a login")
         );
+    }
+
+    #[test]
+    fn programs_whose_files_can_be_edited_hold_nothing_up() {
+        let file = Some(PemFile { path: "/f".into(), text: pem("old"), is_unread: false });
+        let mut clients = found(Credentials { password: None, ca: file.clone(), certificate: file });
+        let counts = |clients: &Clients| {
+            [
+                cut_off_by_ca(clients, &[], true).len(),
+                cut_off_by_issue(clients, &pem("old new"), &pem("new")).len(),
+                cut_off_by_drop(clients, |_| false).len(),
+                cut_off_by_auth(clients, &[]).len(),
+            ]
+        };
+        assert_eq!(counts(&clients), [2; 4]);
+
+        (clients.patronis[0].owner, clients.patronis[0].has_list) = (Owner::Imported, true);
+        clients.patronis[0].vip.as_mut().unwrap().has_list = true;
+        assert_eq!(counts(&clients), [0; 4]);
+
+        // a login that the owner has chosen is not replaced
+        clients.patronis[0].credentials.password = Some(Fingerprint::of("word"));
+        assert_eq!(counts(&clients), [0, 0, 0, 1]);
+        clients.patronis[0].user = Some("patroni-pg-db".into());
+        clients.patronis[0].prefix = "/pg/db/".into();
+        assert_eq!(counts(&clients), [0; 4]);
+
+        clients.patronis[0].keeps_postgres = false;
+        assert_eq!(counts(&clients), [1; 4]);
     }
 
     #[test]

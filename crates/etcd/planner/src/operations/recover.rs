@@ -40,6 +40,7 @@ impl<'a> State<'a> {
         if self.quorum {
             self.check_one_cluster()?;
         } else {
+            self.check_all_are_found(fenced)?;
             self.choose_survivor(confirmed.then_some(fenced), &silent, copy)?;
         }
         // only hosts without a member join: a member that was in the cluster all along is no concern of a recovery
@@ -144,6 +145,18 @@ impl<'a> State<'a> {
         // a recovery has read the volumes
         let is_empty = matches!(reason, Reason::NothingLeft(_) | Reason::Pods(crate::PodTrouble::Damaged(_)));
         Err(if is_empty && self.asks_volumes() { crate::PodTrouble::NoSalvage.into() } else { reason })
+    }
+
+    /// Where hosts have moved, one that is silent may have moved, too. Only the user can say that it is lost.
+    fn check_all_are_found(&self, fenced: &[String]) -> super::Planned {
+        let mut silent = self.silent();
+        silent.retain(|name| !fenced.contains(name));
+        let is_known = silent.is_empty() || !self.done.is_empty() || self.new_addresses().is_empty();
+        if is_known || !self.inventory.rewrites_addresses {
+            Ok(())
+        } else {
+            Err(Reason::MayHaveMoved(silent))
+        }
     }
 
     /// Checks that the user has confirmed each silent member to be off.

@@ -92,6 +92,7 @@ impl Reason {
             | Self::Outage { .. }
             | Self::TooManyRemovals { .. }
             | Self::NotFenced(_)
+            | Self::MayHaveMoved(_)
             | Self::NotAllHealthy(_)
             | Self::NoProgress(_)
             | Self::Restore(_)
@@ -178,6 +179,7 @@ impl Reason {
             | Self::Outage { .. }
             | Self::TooManyRemovals { .. }
             | Self::NotFenced(_)
+            | Self::MayHaveMoved(_)
             | Self::Restore(_)
             | Self::Upgrade(_)
             | Self::Migrate(_) => Nature::Acute,

@@ -1,74 +1,131 @@
-//! Changes the configuration of Patronis and vip-managers that Quorate did not install: their members, and Patroni's API.
+//! Changes the configuration of Patronis and vip-managers that Quorate did not install: their members, their
+//! [`access`], and Patroni's API.
 //!
 //! **Invariants.** Patroni's file is replaced only after `patronictl` has worked with the new one. In a move to `etcd3`, the keys
 //! of the v2 API stay paused for good, and the primary moves first. So wherever the run ends, no replica is promoted.
 
 use super::Work;
+use super::access::{self, Demand, PROTOCOL, Settings};
 use quorate_looking::clients::script::ScriptError;
 use quorate_looking::patroni::host::Instance;
 use quorate_looking::patroni::keys;
 use quorate_looking::patroni::pause::set_timers;
+use quorate_looking::patroni::vip::with_urls;
 use quorate_looking::session::{PAUSE, message};
-use quorate_planner::clients::{Api, Patroni, PauseOwner, configuration, departure, operations};
+use quorate_planner::Cure;
+use quorate_planner::clients::configuration::File;
+use quorate_planner::clients::{
+    Api, Patroni, PauseOwner, Program, UnitState, configuration, departure, operations,
+};
 use quorate_run::task::TaskFailure;
 use quorate_value::quote::shell;
 use quorate_value::{Dict, FileId, from_json_str, str_of};
 use std::time::Instant;
+use zeroize::Zeroizing;
 
 impl Work<'_> {
-    /// Gives a Patroni the present members. If that fails, it is enough that one of its members stays.
-    pub(super) async fn update_members(&mut self, instance: &Instance) -> Result<Instance, TaskFailure> {
-        let (known, host) = (self.store.known(), &instance.host);
-        let stays = instance.program().reaches(&known, &self.endpoints);
-        let Some(mut list) = departure::endpoints(instance.program(), &known, &self.endpoints) else {
-            return Ok(instance.clone());
-        };
-        if instance.has_urls {
-            list = list.iter().map(|it| format!("https://{it}")).collect();
+    /// Gives the programs of a host the present members, and what else they lack. Returns them as they are then.
+    pub(super) async fn update(
+        &mut self,
+        instance: &Instance,
+        demand: Option<&Demand>,
+    ) -> Result<Instance, TaskFailure> {
+        let mut instance = instance.clone();
+        if self.adopts {
+            self.continue_edits(&instance).await?;
+            let settings = self.settings(demand, &instance, File::Patroni).await?;
+            instance = Box::pin(self.update_patroni(&instance, &settings)).await?;
         }
-        let Some(text) = configuration::with_hosts(&instance.text, &list).filter(|_| instance.has_list)
-        else {
-            self.warnings.push(format!(
-                "Patroni on {host} does not have its endpoints from a list in its file that can be updated: set them to {}",
-                list.join(", ")
-            ));
+        let settings = self.settings(demand, &instance, File::VipManager).await?;
+        Box::pin(self.update_vip_manager(&instance, &settings)).await
+    }
+
+    /// The list that a program gets; `None` if it keeps its own. With another protocol, it is written again.
+    fn list_for(&self, program: Program<'_>, own: &[String], settings: &Settings) -> Option<Vec<String>> {
+        let new = departure::endpoints(program, &self.store.known(), &self.endpoints);
+        new.filter(|_| !self.endpoints.is_empty()).or_else(|| gets_tls(settings).then(|| own.to_vec()))
+    }
+
+    /// If only its list cannot be changed, it is enough that one of its members stays.
+    async fn update_patroni(
+        &mut self,
+        instance: &Instance,
+        settings: &Settings,
+    ) -> Result<Instance, TaskFailure> {
+        let (host, list) = (&instance.host, self.list_for(instance.program(), &instance.endpoints, settings));
+        if list.is_none() && settings.is_empty() {
+            return Ok(instance.clone());
+        }
+
+        let scheme = if instance.has_urls { "https://" } else { "" };
+        let list: Option<Vec<String>> =
+            list.map(|all| all.iter().map(|it| format!("{scheme}{it}")).collect());
+        let text = list
+            .as_ref()
+            .map_or(Some(instance.text.to_string()), |it| configuration::with_hosts(&instance.text, it));
+        let Some(text) = with_settings(File::Patroni, text, settings).filter(|_| instance.has_list) else {
+            self.warnings.push(match (instance.api, list) {
+                (Api::V2, _) => format!("Patroni on {host} keeps its settings, since it uses etcd's v2 API. Next: {}", Cure::MoveToEtcd3),
+                (_, Some(list)) => format!(
+                    "Patroni on {host} does not have its endpoints from a list in its file that can be updated: set them to {}",
+                    list.join(", ")
+                ),
+                (_, None) => format!("Patroni on {host} does not have its settings for etcd from a file that can be updated"),
+            });
             return Ok(instance.clone());
         };
+
         let written = match operations::restartable(instance) {
             Err(refusal) if instance.runs() => Err(TaskFailure::action(refusal.to_string())),
             _ if self.call.check => Ok(()),
-            _ => instance.try_config(&self.context, &text, true).await,
+            _ => match instance.try_config(&self.context, &text, false).await {
+                Ok(()) => self.edit_file(host, &instance.config, &text).await.map_err(TaskFailure::action),
+                failed => failed,
+            },
         };
+        let stays = settings.is_empty() && instance.program().reaches(&self.store.known(), &self.endpoints);
         match written {
-            Ok(()) => self.changes.push(format!("set etcd3.hosts in {} on {host}", instance.config)),
-            Err(failure) if !stays => return Err(failure),
-            Err(failure) => self.warnings.push(message(&failure)),
+            Ok(()) => {
+                let names = list.map(|_| "hosts").into_iter().chain(settings.iter().map(|it| it.0));
+                let names = names.map(|name| format!("etcd3.{name}")).collect();
+                self.edited(instance, (File::Patroni, &instance.config), names, settings).await
+            }
+            Err(failure) if !stays => Err(failure),
+            Err(failure) => {
+                self.warnings.push(message(&failure));
+                Ok(instance.clone())
+            }
         }
-        instance.again(&self.context).await
     }
 
-    /// Gives its vip-manager the present members. That restarts later, with those that the roles have set up.
-    pub(super) async fn update_vip_manager(&mut self, instance: &Instance) -> Result<Instance, TaskFailure> {
-        let (known, host) = (self.store.known(), &instance.host);
+    /// It restarts later, with those that the roles have set up.
+    async fn update_vip_manager(
+        &mut self,
+        instance: &Instance,
+        settings: &Settings,
+    ) -> Result<Instance, TaskFailure> {
         let Some((vip, program)) = instance.vip.as_ref().zip(instance.vip_program()) else {
             return Ok(instance.clone());
         };
-        let Some(list) =
-            departure::endpoints(program, &known, &self.endpoints).filter(|_| self.adopts || !vip.managed)
-        else {
+        let list = self.list_for(program, &vip.endpoints, settings).filter(|_| self.adopts || !vip.managed);
+        if list.is_none() && settings.is_empty() {
             return Ok(instance.clone());
+        }
+
+        let scheme = if vip.has_tls || gets_tls(settings) { "https" } else { "http" };
+        let urls: Vec<String> =
+            list.as_ref().unwrap_or(&vip.endpoints).iter().map(|it| format!("{scheme}://{it}")).collect();
+        let text = if list.is_some() {
+            with_urls(&instance.vip_text, &urls)
+        } else {
+            Some(instance.vip_text.to_string())
         };
-        let scheme = if vip.has_tls { "https" } else { "http" };
-        let urls: Vec<String> = list.iter().map(|it| format!("{scheme}://{it}")).collect();
-        let written = match quorate_looking::patroni::vip::with_urls(&instance.vip_text, &urls)
-            .filter(|_| vip.has_list)
-        {
+        let own: Settings = settings.iter().filter(|it| it.0 != PROTOCOL).cloned().collect();
+        let written = match with_settings(File::VipManager, text, &own).filter(|_| vip.has_list) {
             None => Err("they are not from a list in its file that can be updated".to_owned()),
             Some(_) if !self.is_in_charge(instance) => Err("its host is in the group pgsql".to_owned()),
             Some(_) if self.call.check => Ok(()),
-            Some(text) => {
-                instance.write(&self.context, &vip.config, &text, "", true).await.map_err(|it| it.to_string())
-            }
+            Some(text) => self.edit_file(&instance.host, &vip.config, &text).await,
         };
         if let Err(why) = written {
             let problem = format!(
@@ -77,14 +134,60 @@ impl Work<'_> {
                 urls.join(","),
                 shell(&vip.unit)
             );
-            if !program.reaches(&known, &self.endpoints) && self.store.session.args.bool("required") {
+            let stays = settings.is_empty() && program.reaches(&self.store.known(), &self.endpoints);
+            if !stays && self.store.session.args.bool("required") {
                 return Err(TaskFailure::action(problem));
             }
             self.warnings.push(problem);
             return Ok(instance.clone());
         }
-        self.changes.push(format!("set dcs-endpoints in {} on {host}", vip.config));
-        instance.again(&self.context).await
+
+        let names = list.map(|_| "dcs-endpoints").into_iter().chain(own.iter().map(|it| it.0));
+        self.edited(instance, (File::VipManager, &vip.config), names.map(str::to_owned).collect(), settings)
+            .await
+    }
+
+    /// Records the edit of the settings with these names, and checks that they count.
+    async fn edited(
+        &mut self,
+        instance: &Instance,
+        (file, path): (File, &str),
+        names: Vec<String>,
+        settings: &Settings,
+    ) -> Result<Instance, TaskFailure> {
+        let (host, names) = (&instance.host, names.join(", "));
+        self.changes.push(format!("set {names} in {path} on {host}"));
+        let now = instance.again(&self.context).await?;
+        if self.call.check {
+            return Ok(now);
+        }
+
+        self.edited.insert((host.clone(), path.to_owned()));
+        if access::has_all(&now, file, settings) {
+            return Ok(now);
+        }
+        Err(TaskFailure::action(format!(
+            "{path} on {host} has got {names}, but a flag or a variable of its unit overrides that. Delete it there, and \
+             restart the program while its cluster is paused"
+        )))
+    }
+
+    /// Starts the Patronis that have failed before Quorate changed their file, the leader first.
+    pub(super) async fn start_corrected(&mut self, instances: &mut [Instance]) -> Result<(), TaskFailure> {
+        let is_corrected = |it: &Instance| it.state == UnitState::Failed && it.is_edited && !it.knows_config;
+        if !self.adopts || self.call.check || !instances.iter().any(is_corrected) {
+            return Ok(());
+        }
+
+        let leader = self.store.read(&instances[0].prefix).await?.leader.map(|it| it.name);
+        instances.sort_by_key(|it| leader.as_ref() != Some(&it.name));
+        for instance in instances.iter_mut().filter(|it| is_corrected(it)) {
+            instance.restart_patroni(&self.context).await?;
+            self.changes
+                .push(format!("started Patroni on {}: it had failed with its former file", instance.host));
+            *instance = instance.again(&self.context).await?;
+        }
+        Ok(())
     }
 
     /// Whether a Patroni or its vip-manager has to get other endpoints, or to restart.
@@ -116,7 +219,12 @@ impl Work<'_> {
         order.swap(0, primary);
         let moved = self.restart_with_etcd3(&order).await;
         let resumed = self.resume(instances).await;
-        moved.and(resumed)
+        moved.and(resumed)?;
+
+        // a vip-manager that has found no key may have given up
+        let (instances, history) =
+            (self.inspect_again(instances.to_vec()).await?, self.store.history().await?);
+        self.place_address(&instances, &history).await
     }
 
     /// Checks everything before the first change, and returns the index of the primary.
@@ -210,6 +318,17 @@ impl Work<'_> {
         let settings = parsed.and_then(|it| it.root.to_value().as_dict().cloned());
         settings.ok_or_else(|| failed(instance, &ScriptError::Failed("it prints no settings".into())))
     }
+}
+
+fn gets_tls(settings: &Settings) -> bool {
+    settings.iter().any(|it| it.0 == PROTOCOL)
+}
+
+fn with_settings(file: File, text: Option<String>, settings: &Settings) -> Option<Zeroizing<String>> {
+    let add = |text: Zeroizing<String>, (name, value): &(&str, Zeroizing<String>)| {
+        file.with_setting(&text, name, value).map(Zeroizing::new)
+    };
+    settings.iter().try_fold(Zeroizing::new(text?), add)
 }
 
 fn renamed(instance: &Instance) -> Result<String, TaskFailure> {

@@ -10,17 +10,22 @@ use super::Work;
 use super::files::{File, Text};
 use zeroize::Zeroizing;
 
-/// Replaces the file `$1` by the input. Only root may read a file of vip-manager that has a password.
+/// Replaces the file `$1` by the input. Only root may read a file of vip-manager that has a password, unless `$2` says that
+/// it is of others. Such a file keeps its mode, and a copy for its owner.
 const REPLACE: &str = r#"set -e; [ -e "$1" ] || (umask 022; install -D -m 640 -g postgres /dev/null "$1")
 file=$(readlink -f "$1"); trap 'rm -f "$file.next" "$file.part"' EXIT
 umask 077; cat >"$file.next"; cp "$file.next" "$file.part"
-chown --reference="$file" "$file.next"; grep -q '^etcd-password:' "$file.next" || chmod --reference="$file" "$file.next"
+chown --reference="$file" "$file.next"; [ -z "$2" ] && grep -q '^etcd-password:' "$file.next" || chmod --reference="$file" "$file.next"
+[ -z "$2" ] || ln -f "$file" "$file.before-quorate"
 sync "$file.next" "$file.part"
 [ -e "$file.former" ] || ln "$file" "$file.former"
 mv -T "$file.part" "$file.tried"; mv -T "$file.next" "$file""#;
 
 /// Prints the file `$1` with the suffix `$2`, if that exists, and then `#`.
 const READ: &str = r#"file=$(readlink -m "$1")$2; [ ! -e "$file" ] || { cat "$file" && echo '#'; }"#;
+
+/// The file keeps its time, so a program that has not restarted since need not.
+const PUT_BACK: &str = r#"file=$(readlink -f "$1") && mv -T "$file.former" "$file" && rm -f "$file.tried""#;
 
 const FORGET: &str = r#"for file; do file=$(readlink -m "$file"); rm -f "$file.former" "$file.tried"; done"#;
 
@@ -47,6 +52,16 @@ impl Work<'_> {
     /// Replaces a file, and keeps its present version, unless an earlier one is kept.
     pub(super) async fn replace_file(&self, host: &str, path: &str, text: &str) -> Result<(), String> {
         self.run(host, REPLACE, &[path], text).await.map(drop)
+    }
+
+    /// The same for a file that Quorate has not written.
+    pub(super) async fn edit_file(&self, host: &str, path: &str, text: &str) -> Result<(), String> {
+        self.run(host, REPLACE, &[path, "of others"], text).await.map(drop)
+    }
+
+    /// Puts the kept version of a file in its place.
+    pub(super) async fn put_file_back(&self, host: &str, path: &str) -> Result<(), String> {
+        self.run(host, PUT_BACK, &[path], "").await.map(drop)
     }
 
     /// A file of a host; `None` if it does not exist.

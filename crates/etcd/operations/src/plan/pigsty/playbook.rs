@@ -148,6 +148,12 @@ fn write(folder: &Path, name: &str, content: Dict) -> Result<String, String> {
 }
 
 impl Outcome {
+    /// Whether a changed line has none of these words.
+    pub(super) fn changes_lines_without(&self, words: &[&str]) -> bool {
+        let mut lines = self.differences.iter().filter_map(|line| line.strip_prefix(['-', '+']));
+        lines.any(|line| !line.trim().is_empty() && !words.iter().any(|word| line.contains(word)))
+    }
+
     /// Reads the file of `--events`. A command that only reads may count as a change for Ansible, so commands are left out.
     fn of(events: &str) -> Self {
         let (mut outcome, mut task) = (Self::default(), serde_json::Value::Null);
