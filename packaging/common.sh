@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # What the scripts that make a package share. For a program of another architecture, QUORATE_ARCH names it as `uname -m` does,
 # and QUORATE_NATIVE is the same release for this machine, which writes the manual pages and completions.
 here=$(cd "$(dirname "$0")/.." && pwd)

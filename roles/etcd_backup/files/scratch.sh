@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # scratch.sh FOLDER CLIENT-URL PEER-URL: starts a temporary etcd with the files there, reads all keys, and stops it. Prints
 # etcdctl's answer as JSON: the revision and the number of keys, but no values.
 set -u
