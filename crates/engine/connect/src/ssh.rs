@@ -27,9 +27,7 @@ pub(super) fn socket_of(target: &Target, dir: &Path) -> PathBuf {
         target.ssh_args,
         target.host_key_checking
     );
-    let hash: String =
-        sha2::Sha256::digest(key.as_bytes()).iter().take(8).map(|b| format!("{b:02x}")).collect();
-    dir.join(hash)
+    dir.join(quorate_protocol::hex(&sha2::Sha256::digest(key.as_bytes())[..8]))
 }
 
 /// Connects, or uses a master that already runs.

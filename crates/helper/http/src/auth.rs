@@ -24,8 +24,7 @@ pub(super) fn answer_challenge(
         })
     };
     if let Some(parameters) = of("digest") {
-        let client: [u8; 8] = std::array::from_fn(nonce_byte);
-        let client: String = client.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}"));
+        let client = format!("{:016x}", u64::from_be_bytes(std::array::from_fn(nonce_byte)));
         return digest(parameters, user, password, method, target, &client);
     }
     of("basic").map(|_| basic(user, password))
