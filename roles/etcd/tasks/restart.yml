@@ -27,7 +27,7 @@
             warn: "{{ etcd_shows_changes | default(false) }}"
             worked: "{{ etcd_served.works }}"
             rollback: "{{ not etcd_changes_release | default(false) }}"
-          register: etcd_prepared
+          register: etcd_rollback_kept
           when: etcd_runner.has_host
 
         - ansible.builtin.include_role:
@@ -60,7 +60,7 @@
           etcd_plan:
             request: served
             worked: "{{ etcd_served.works }}"
-            earlier: "{{ etcd_prepared.earlier | default([]) }}"
+            earlier: "{{ etcd_rollback_kept.earlier | default([]) }}"
           register: etcd_served_again
 
         # Until then, a later run takes this restart up again. Afterwards, the way back has nothing to do.
@@ -105,7 +105,7 @@
           etcd_plan:
             request: served
             worked: "{{ etcd_served.works }}"
-            earlier: "{{ etcd_prepared.earlier | default([]) }}"
+            earlier: "{{ etcd_rollback_kept.earlier | default([]) }}"
           register: etcd_served_as_before
           ignore_errors: true
           when: etcd_way_back.why is defined and etcd_as_before is not failed
