@@ -82,7 +82,8 @@ DECLARED = {
     "upgrade": f"{RESTARTING} settings programs",
     "timer member-timers": "lock timer logins",
     "add remove rm replace learner move migrate": JOINING,
-    "sync recover": f"{JOINING} alarms",
+    "sync": f"{JOINING} alarms",
+    "recover": f"{JOINING} alarms history",
     "etcd restore destroy": REBUILDING,
     "pgsql pgsql-etcd3": "lock programs logins clients",
     # These do what their words say.

@@ -98,8 +98,8 @@ impl Stages {
             (false, false) => return None,
         };
         Some(format!(
-            "cluster {cluster} gets a new CA, and {stops}. Patroni and Prometheus get new certificates if this project \
-             has set them up. Every other client, and every other copy of this project, is locked out until it has the \
+            "cluster {cluster} gets a new CA, and {stops}. The Patronis, vip-managers and Prometheus of the inventory \
+             get new certificates. Every other client, and every other copy of this project, is locked out until it has the \
              new CA and a new certificate"
         ))
     }

@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use quorate_value::encoding::without_mark;
 use quorate_value::{Value, to_json};
 
 /// The comment on each changed line, which is only for people.
@@ -12,7 +13,7 @@ pub const MARK: &str = "# changed by Quorate";
 /// style.
 fn section<'a>(text: &'a str, name: &str) -> Option<(Vec<&'a str>, usize)> {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    let begins = |line: &&str| line.trim_start_matches('\u{feff}').strip_prefix(name).is_some_and(is_blank);
+    let begins = |line: &&str| without_mark(line).strip_prefix(name).is_some_and(is_blank);
     let at = lines.iter().position(begins)?;
     Some((lines, at))
 }
