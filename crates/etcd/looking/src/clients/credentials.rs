@@ -2,12 +2,14 @@
 //!
 //! Not here: the rules (`quorate_planner::clients::credentials`).
 
+use super::plan::refused;
 use super::review::Review;
 use super::{apps, certificates, voter};
 use crate::context::cluster::{EtcdContext, text, value};
 use crate::session::EtcdSession;
 use quorate_etcd::SeenMember;
 use quorate_planner::clients::credentials::{self, Fingerprint};
+use quorate_planner::clients::operations;
 use quorate_run::task::TaskFailure;
 use quorate_value::Value;
 use zeroize::Zeroizing;
@@ -46,6 +48,11 @@ pub(super) async fn new_ca(session: &mut EtcdSession<'_>) -> Result<Vec<String>,
             let is_outage = is_set("etcd_ca_now", "expired")
                 || read("ca.expired.crt").is_some()
                 || !seen.commits() && clients.patronis.iter().all(|it| !it.primary);
+            // without keys that work, no pause can keep a primary while all members stop
+            let is_bound = value(scope, "etcd_bound").and_then(|it| it.to_bool_loose()) != Some(false);
+            if at_once && !is_outage && is_bound {
+                operations::check_outage(clients).map_err(refused)?;
+            }
             let warnings = if at_once && is_outage {
                 reasons.iter().map(|it| format!("WARNING: {it}")).collect()
             } else {
