@@ -384,8 +384,16 @@ impl<'a> PlannedTasks<'a> {
 
     fn text(&self) -> String {
         let mut out = String::new();
+        let mut printed = HashSet::new();
         for PlannedTask { task, module, hosts, diff } in &self.changes {
             out.push_str(&format!("\n  ~ {task}  [{module}]  {}\n", names(hosts)));
+
+            // check mode writes nothing, so a task that runs again finds the same difference
+            let sorted: std::collections::BTreeSet<_> = hosts.iter().collect();
+            if diff.contains("@@ ") && !printed.insert((task, sorted, diff)) {
+                out.push_str("      the same difference as above\n");
+                continue;
+            }
             out.extend(diff.lines().map(|line| format!("      {line}\n")));
         }
         if !self.unknown.is_empty() {

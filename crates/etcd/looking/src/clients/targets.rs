@@ -10,7 +10,8 @@ use quorate_vars::specified;
 use std::net::IpAddr;
 
 /// Returns the `hosts` of the group `pgsql` on which Patroni runs, the `targets` for Prometheus, the `silent` hosts whose
-/// targets are unknown, and the `unmonitored` ones whose REST API it cannot read.
+/// targets are unknown, and the `unmonitored` ones whose REST API it cannot read. The `imported` ones have only a Patroni of
+/// others.
 pub(super) async fn plan(context: &EtcdContext, cluster: &str) -> Dict {
     let inspected = inspect(context, cluster, &[], script::TIMEOUT).await;
     let (ours, others): (Vec<&Instance>, Vec<&Instance>) =
@@ -32,6 +33,7 @@ pub(super) async fn plan(context: &EtcdContext, cluster: &str) -> Dict {
         "hosts" => ours.iter().filter(|it| it.runs()).map(|it| Value::from(&it.host)).collect::<Value>(),
         "targets" => targets.collect::<Value>(),
         "silent" => names(&silent).into_iter().chain(unknown.map(|it| Value::from(&it.host))).collect::<Value>(),
+        "imported" => inspected.imported_for_patroni().iter().map(Value::from).collect::<Value>(),
         "unmonitored" => Value::list(names(&unmonitored)),
     }
 }

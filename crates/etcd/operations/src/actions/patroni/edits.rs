@@ -21,7 +21,7 @@ impl Work<'_> {
                     self.edited.insert((host.clone(), path.clone()));
                 }
                 Some(_) if !self.call.check => {
-                    self.drop_rollback(host, &[path]).await.map_err(TaskFailure::action)?
+                    self.drop_rollback(host, &[path]).await.map_err(TaskFailure::action)?;
                 }
                 _ => {}
             }
