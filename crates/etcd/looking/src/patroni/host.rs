@@ -504,7 +504,7 @@ impl Instance {
             r#"set -e; cd /; file=$(readlink -f "$1"); new=$(mktemp "$file.XXXXXX"); trap 'rm -f "$new"' EXIT
             cat >"$new"; chmod --reference="$file" "$new"; chown --reference="$file" "$new"
             {test}
-            if [ "$2" = true ]; then ln -f "$file" "$file.before-quorate"; sync "$new"; mv -T "$new" "$file"; fi"#
+            if [ "$2" = true ]; then ln -f --backup=numbered "$file" "$file.before-quorate"; sync "$new"; mv -T "$new" "$file"; fi"#
         );
         script::run(context, &self.host, &script, &[path, &replaces.to_string()], text).await.map(drop)
     }

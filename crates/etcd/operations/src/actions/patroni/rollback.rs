@@ -16,7 +16,7 @@ const REPLACE: &str = r#"set -e; [ -e "$1" ] || (umask 022; install -D -m 640 -g
 file=$(readlink -f "$1"); trap 'rm -f "$file.next" "$file.part"' EXIT
 umask 077; cat >"$file.next"; cp "$file.next" "$file.part"
 chown --reference="$file" "$file.next"; [ -z "$2" ] && grep -q '^etcd-password:' "$file.next" || chmod --reference="$file" "$file.next"
-[ -z "$2" ] || ln -f "$file" "$file.before-quorate"
+[ -z "$2" ] || ln -f --backup=numbered "$file" "$file.before-quorate"
 sync "$file.next" "$file.part"
 [ -e "$file.former" ] || ln "$file" "$file.former"
 mv -T "$file.part" "$file.tried"; mv -T "$file.next" "$file""#;
