@@ -13,17 +13,21 @@ use std::time::Instant;
 impl Work<'_> {
     /// Takes over the edits that an interrupted run has not verified. A file that was written since has no rollback.
     pub(super) async fn continue_edits(&mut self, instance: &Instance) -> Result<(), TaskFailure> {
+        if self.call.check {
+            return Ok(());
+        }
+
         let (host, own) = (&instance.host, instance.is_edited.then_some((&instance.config, &instance.text)));
         let vip = instance.vip.as_ref().filter(|_| instance.is_vip_edited);
         for (path, text) in own.into_iter().chain(vip.map(|vip| (&vip.config, &instance.vip_text))) {
             match self.kept(host, path).await.map_err(TaskFailure::action)? {
-                Some(kept) if !self.call.check && kept.tried.as_ref() == Some(text) => {
+                Some(kept) if kept.tried.as_ref() == Some(text) => {
                     self.edited.insert((host.clone(), path.clone()));
                 }
-                Some(_) if !self.call.check => {
+                Some(_) => {
                     self.drop_rollback(host, &[path]).await.map_err(TaskFailure::action)?;
                 }
-                _ => {}
+                None => {}
             }
         }
         Ok(())
@@ -92,7 +96,7 @@ impl Work<'_> {
 
         let end = match Box::pin(self.put_back(before)).await {
             Ok(()) => "All hosts have their former settings for etcd again, and work with them".to_owned(),
-            Err(why) => format!("The former settings for etcd are no way back: {}", message(&why)),
+            Err(why) => format!("The rollback has failed: {}", message(&why)),
         };
         TaskFailure::action(format!("{}. {end}", message(&failure)))
     }
