@@ -21,7 +21,7 @@ etcd_clientless: "{{ lookup('quorate.etcd', 'clientless') }}"    # hosts that cl
 etcd_admins: "{{ lookup('quorate.etcd', 'admins') }}"    # they get etcdctl's environment, too
 etcd_own_admins: "{{ lookup('quorate.etcd', 'own_admins') }}"    # the same on etcd_speaker, and none on other hosts
 etcd_postgres: "{{ lookup('quorate.etcd', 'postgres') }}"
-etcd_postgres_of_others: "{{ lookup('quorate.etcd', 'postgres_of_others') }}"    # Quorate never writes their files
+etcd_postgres_of_others: "{{ lookup('quorate.etcd', 'postgres_of_others') }}"    # the hosts with a Patroni of another project, such as Pigsty
 etcd_patronis: "{{ (etcd_postgres + etcd_postgres_of_others) | union(lookup('quorate.etcd', 'api_servers') | map(attribute='host')) }}"    # with hosts that may have a Patroni of others
 # host: [names and addresses]. No member gets a certificate or a purge for those of another host, whatever it reports.
 etcd_addresses: "{{ lookup('quorate.etcd', 'addresses') }}"
