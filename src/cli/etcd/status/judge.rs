@@ -1,6 +1,6 @@
 //! Determines the state of a cluster from the answers of members and hosts, with its problems and what fixes them.
 //!
-//! In: [`ClusterFacts`]. Out: [`ClusterStatus`], with the fields of `quorate status --json` (see `docs/how-to/check.md`).
+//! In: [`ClusterFacts`]. Out: [`ClusterStatus`], with the fields of `quorate status --json` (see `docs/how-to/monitor.md`).
 
 use super::clients::ClientsStatus;
 use crate::cli::check::count;
