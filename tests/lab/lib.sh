@@ -119,7 +119,7 @@ no_finding() { mkdir -p outside && (cd outside && in_lab "$quorate" doctor "$@")
 
 new_guide() { rm -rf "$work.guide" guide; mkdir "$work.guide" && ln -s "$work.guide" guide; } # an empty folder outside of the project
 
-# shows PAGE NUMBER [STATUS]: that command of a how-to guide prints in this folder what the page has below it
+# shows PAGE#SECTION NUMBER [STATUS]: that command of a how-to guide prints in this folder what the page has below it
 shows() { QUORATE=$quorate QUORATE_LAB=$lab "$here/tests/lab/page.py" "$@"; }
 
 # ./test counts the lines of the file QUORATE_TALLY.

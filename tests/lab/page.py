@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Runs the commands of a page of the manual on lab hosts, and compares what they print with the page.
 
-    page.py PAGE NUMBER [STATUS]    runs that command of a how-to guide (the first is 1) in this folder, for the suites in shell
+    page.py SECTION NUMBER [STATUS]    runs that command of a section (the first is 1) in this folder, for the suites in shell
 
+A section is written as in a link, such as `containers#kubeadm`, and includes its subsections. Without `#`, it is the whole page.
 A page shows a command as `$ COMMAND` in a `console` block, with its output below. Times, sizes, IDs, waits and the order of hosts
 are not compared. An output that ends with `…` is cut at its first empty line. QUORATE_RECORD=self writes the output into the page.
 
@@ -54,19 +55,37 @@ def compared(lines: list[str]) -> list[str]:
     return [masked(line) for at, line in enumerate(lines) if at < evidence or "- its log: " not in line]
 
 
-class Page:
-    """A page, whose commands are run from top to bottom."""
+def bounds(lines: list[str], anchor: str) -> tuple[int, int]:
+    """The line of the heading with this anchor, and the line after its section."""
+    start, depth, in_block = None, 0, False
+    for at, line in enumerate(lines):
+        in_block ^= line.startswith("```")
+        if in_block or not (heading := re.match(r"(#+) (.*)", line)):
+            continue
+        if start is not None and len(heading[1]) <= depth:
+            return start, at
+        if re.sub(r"[^\w -]", "", heading[2].lower()).replace(" ", "-") == anchor:
+            start, depth = at, len(heading[1])
+    if start is None:
+        raise Wrong(f"the page has no section `{anchor}`")
+    return start, len(lines)
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        self.lines = path.read_text().splitlines()
-        self.at = 0
+
+class Page:
+    """A page or a section of it, whose commands are run from top to bottom."""
+
+    def __init__(self, section: str) -> None:
+        name, _, anchor = section.partition("#")
+        self.path = PAGES[name]
+        self.lines = self.path.read_text().splitlines()
+        self.at, end = bounds(self.lines, anchor) if anchor else (0, len(self.lines))
+        self.lines_below = len(self.lines) - end  # recording changes the length of the section, and not this number
         self.advised: list[str] = []
         self.differences: list[str] = []
 
     def commands(self) -> list[int]:
         """The lines of the commands that have not run."""
-        return [at for at in range(self.at, len(self.lines)) if self.lines[at].startswith("$ ")]
+        return [at for at in range(self.at, len(self.lines) - self.lines_below) if self.lines[at].startswith("$ ")]
 
     def shows(self, begins: str, status: int = 0, most: int | None = None, folder: Path | None = None, in_lab: bool = True) -> str:
         """Runs the next command, which begins with these words, and prints at most so many lines."""
@@ -104,8 +123,8 @@ class Page:
             raise Wrong("the output differs; QUORATE_RECORD=self records it\n" + "\n".join(self.differences))
 
 
-def main(name: str, number: str, status: str = "0") -> str | None:
-    page = Page(PAGES[name])
+def main(section: str, number: str, status: str = "0") -> str | None:
+    page = Page(section)
     page.at = page.commands()[int(number) - 1]
     try:
         print(page.shows("", int(status)), end="")

@@ -165,7 +165,7 @@ def deploy(site: Site, shape: Shape) -> None:
     site.kubectl(f"create namespace {NAMESPACE}")
     if shape.is_restricted:
         site.kubectl(f"label namespace {NAMESPACE} pod-security.kubernetes.io/enforce=restricted")
-    manual = (ROOT / "docs/how-to/statefulset.md").read_text()
+    manual = (ROOT / "docs/how-to/containers.md").read_text()
     roles = "---\n".join(re.findall("```yaml\n(apiVersion: rbac.*?)```", manual, re.DOTALL))
     site.kubectl(f"apply -f - <<<{shlex.quote(roles)}")
     site.log_in("quorate-repair")
