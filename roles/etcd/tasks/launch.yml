@@ -11,9 +11,9 @@
 # they change with the inventory, and a member that has data never reads them.
 - name: Check whether the member runs with its current configuration
   ansible.builtin.command:
-    argv: [sh, -c, "{{ fell_back if etcd_runner.is_unit else '' }}{{ unchecked if etcd_runtime in ['systemd', 'docker', 'podman'] else '' }}{{ etcd_unchanged_test }}"]
+    argv: [sh, -c, "{{ fell_back if etcd_runner.is_unit else '' }}{{ unchecked if etcd_runtime in ['systemd', 'docker', 'podman', 'staticpod'] else '' }}{{ etcd_unchanged_test }}"]
   vars:    # a restart ends the rollback, and makes up for a check that is missing (restart.yml)
-    record: "{{ (etcd_process.name | regex_replace('[.]service$', '') ~ '.unchecked') | quote }}"
+    record: "{{ (etcd_process.name | basename | regex_replace('[.]service$', '') ~ '.unchecked') | quote }}"
     unchecked: "[ ! -e /var/lib/quorate/{{ record }} ] && [ ! -e /run/quorate-{{ record }} ] || exec echo stale; "
     fell_back: "[ ! -e /etc/systemd/system/etcd.service.d/zz-quorate-fallback.conf ] || exec echo stale; "
   register: etcd_same

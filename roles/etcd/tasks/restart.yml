@@ -22,7 +22,7 @@
         - name: Compare the process with its next start
           etcd_fallback:
             state: prepared
-            process: "{{ etcd_process }}"
+            process: "{{ etcd_process | combine({'flags': etcd_new_flags}) if etcd_runner.has_manifest and etcd_new_flags is defined else etcd_process }}"
             data: "{{ etcd_data }}"
             warn: "{{ etcd_shows_changes | default(false) }}"
             worked: "{{ etcd_served.works }}"
@@ -71,7 +71,7 @@
             process: "{{ etcd_process }}"
             data: "{{ etcd_data }}"
           register: etcd_way_back
-          when: etcd_runner.has_host and not etcd_skips_way_back | default(false)
+          when: etcd_runner.has_host
 
         # Their files have the same edit, which their next crash or boot would apply.
         - name: Keep the other members at their former settings

@@ -22,6 +22,13 @@
     given: "{{ etcd_move_input }}"
   register: etcd_move_steps
 
+- name: Say that a move has no rollback
+  ansible.builtin.debug:
+    msg: a move has no rollback. If it fails, the same command continues it, and with the former inventory, it moves the members back
+  vars:
+    quorate_summary: true
+  when: inventory_hostname == etcd_speaker
+
 - ansible.builtin.include_role:
     name: etcd
     tasks_from: postgres/check

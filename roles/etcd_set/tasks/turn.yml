@@ -1,23 +1,27 @@
 # One member gets its new settings right before its restart, so the others keep files with which they are known to start.
-- name: Restart a static pod with the settings
-  ansible.builtin.include_role:
-    name: etcd_kubeadm
-    tasks_from: set_flags
+# If it does not pass the check of that restart, the restart takes the edit back.
+- when: inventory_hostname == etcd_turn
   vars:
-    etcd_new_flags: "{{ etcd_set_plan.flags }}"
-    etcd_copy_suffix: "{{ etcd_set_plan.suffix }}"
-  when: etcd_runner.has_manifest
-
-- when: inventory_hostname == etcd_turn and not etcd_runner.has_manifest
+    etcd_edits_files: "{{ etcd_set_plan.edits[etcd_turn] != [] and not etcd_runner.has_manifest }}"    # otherwise the restart sets the flags
   block:
     - name: Copy the file, and change the setting
       etcd_setting:
         settings: "{{ etcd_set_plan.settings[etcd_turn] }}"
         suffix: "{{ etcd_set_plan.suffix }}"
         hide_copy: true
+        rollback: true
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
-      when: etcd_set_plan.edits[etcd_turn] != []
+      when: etcd_edits_files
+
+    # In the kubelet's folder, the copy would be a second pod.
+    - name: Copy the manifest
+      ansible.builtin.copy:
+        src: "{{ etcd_manifest }}"
+        dest: "{{ etcd_manifest | dirname | dirname }}/{{ etcd_manifest | basename }}{{ etcd_set_plan.suffix }}"
+        remote_src: true
+        mode: preserve
+      when: etcd_runner.has_manifest
 
     - name: Copy the definition of the container
       ansible.builtin.command:
@@ -31,7 +35,7 @@
           - "{{ etcd_set_plan.suffix }}"
         expand_argument_vars: false
       changed_when: true
-      when: not etcd_runner.is_unit
+      when: not etcd_runner.is_unit and not etcd_runner.has_manifest
 
     # an interrupted run may have changed the unit
     - name: Reload the units
@@ -43,36 +47,10 @@
         name: etcd
         tasks_from: restart
       vars:
-        etcd_new_flags: "{{ etcd_set_plan.flags if etcd_set_plan.edits[etcd_turn] == [] else {} }}"
-        etcd_skips_way_back: "{{ etcd_set_plan.edits[etcd_turn] != [] }}"    # the rescue puts the old file back
-  rescue:
-    - name: Put the old file back
-      ansible.builtin.command:
-        argv: [sh, -c, 'cat -- "$1" >"$2" && systemctl daemon-reload', sh, "{{ etcd_set_copy }}", "{{ item.0 }}"]
-        removes: "{{ etcd_set_copy }}"
-      vars:
-        etcd_set_copy: "{{ item.0 | dirname }}/{{ item.1 }}{{ item.0 | basename }}{{ etcd_set_plan.suffix }}"
-      loop: "{{ etcd_set_plan.edits[etcd_turn] | product(['', '.']) | list }}"    # the copy may be hidden
-      loop_control:
-        label: "{{ etcd_set_copy }}"
-
-    # It still runs with the new settings.
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: restart_process
-      when: etcd_served_again | default({}) is failed and etcd_set_plan.edits[etcd_turn] != []
-
-    - ansible.builtin.import_role:
-        name: etcd
-        tasks_from: wake
-
-    - name: Note that the member runs as before
+        etcd_new_flags: "{{ {} if etcd_edits_files else etcd_set_plan.flags }}"
+  always:
+    - name: Take the edit back, if the restart was refused
       etcd_fallback:
-        state: checked
+        state: withdrawn
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
-      when: etcd_set_plan.edits[etcd_turn] != []
-
-    - name: Report that the member has its old files again
-      ansible.builtin.fail:
-        msg: "{{ etcd_turn }} could not restart with the new settings, and has its old files again. Its log has the cause: {{ etcd_runner.log }}"

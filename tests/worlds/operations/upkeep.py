@@ -149,7 +149,7 @@ def set_that_fails(site: Site, operator: Operator) -> None:
     for host in site.hosts:
         site.install(host, {"/etc/systemd/system/etcd.service.d/refuse.conf": refusal})
     site.run(site.hosts, "systemctl daemon-reload")
-    operator.fails(f"set max-wals=7 --yes -e etcd_launch_timeout=15{consent(site)}", "has its old files again")
+    operator.fails(f"set max-wals=7 --yes -e etcd_launch_timeout=15{consent(site)}", "was taken back")
 
 
 @operation(

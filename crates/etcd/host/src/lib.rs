@@ -38,6 +38,8 @@ pub use site::Site;
 
 /// The name under which the helper takes a [`Question`]. It is no module for playbooks.
 pub const EXAMINER: &str = "quorate.etcd.examiner";
+/// The name of the job that changes the files of clients, and keeps their rollback.
+pub const ROLLBACK: &str = "quorate.etcd.rollback";
 
 /// The module that changes the volume of a pod.
 pub const VOLUME: &str = "etcd_volume";

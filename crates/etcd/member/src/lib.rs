@@ -5,6 +5,8 @@
 mod examiner;
 pub mod kubeadm;
 pub mod modules;
+mod rollback;
 
 /// The modules that only the controller calls.
-pub const INTERNAL: &[(&str, &dyn quorate_module::Module)] = &[(quorate_host::EXAMINER, &examiner::Examiner)];
+pub const INTERNAL: &[(&str, &dyn quorate_module::Module)] =
+    &[(quorate_host::EXAMINER, &examiner::Examiner), (quorate_host::ROLLBACK, &rollback::ClientFiles)];

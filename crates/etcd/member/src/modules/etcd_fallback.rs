@@ -1,10 +1,12 @@
-//! `etcd_fallback`: the rollback for a member in a unit or a container that does not serve after a restart.
+//! `etcd_fallback`: the rollback for a member that does not serve after a restart.
 //!
-//! Each look at a member notes what its process runs with, as long as its files still show that.
+//! Each look at a member notes what its process runs with, as long as its files still show that. That is the rollback
+//! for the user's edits of a unit or a container. Quorate's own edits, also of a static pod, are taken back as those of clients ([`edits`]).
 //!
 //! **Invariants.** Neither the user's edit nor the data is lost. A restart is unfinished until its check has passed ([`unchecked`]).
 
 mod container;
+mod edits;
 mod former;
 mod lines;
 mod shadows;
@@ -34,13 +36,14 @@ use unchecked::Unchecked;
 /// The `etcd_fallback` module.
 pub struct EtcdFallback;
 
-static SPEC: Spec = Spec::new("etcd_fallback", "Brings an etcd member in a unit or a container back with the settings that it ran with before a restart.")
+static SPEC: Spec = Spec::new("etcd_fallback", "Brings an etcd member back with the settings that it ran with before a restart.")
     .collection("quorate.etcd")
     .params(&[
-        Param::str("state").required().choices(&["noted", "prepared", "checked", "used", "held"]).doc(
+        Param::str("state").required().choices(&["noted", "prepared", "checked", "used", "withdrawn", "held"]).doc(
             "`noted` records what the process runs with. `prepared` also ends an earlier rollback, and returns `differences` to \
              the next start. The restart then counts as unfinished until `checked`, and a second `prepared` returns in `earlier` what \
              has worked before the first. `used` starts the member as it was noted, if its settings have changed, and then returns `why` and `next`. \
+             `withdrawn` takes back the edits of `etcd_setting`, unless a restart has begun with them. \
              `held` restarts nothing, but lets a unit whose files have changed make its next start as it was noted.",
         ),
         Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs."),
@@ -58,7 +61,7 @@ impl Module for EtcdFallback {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let process = etcd_service::process(args);
         let runtime = Runtime::of(process.all()).unwrap_or_default();
-        if !has_way_back(runtime) || ctx.check && args.text("state") != "prepared" {
+        if !has_record(runtime) || ctx.check && args.text("state") != "prepared" {
             return Ok(Outcome::ok());
         }
 
@@ -73,8 +76,11 @@ impl Module for EtcdFallback {
         match args.text("state") {
             "used" => way.go(),
             "held" => way.hold(),
+            "withdrawn" if Unchecked::exists(way.name) => Ok(Outcome::ok()),
+            "withdrawn" => way.put_edits_back().map(|files| Outcome::changed_if(!files.is_empty())),
             "prepared" => way.prepare(args),
             "checked" => {
+                way.confirm_edits()?;
                 Unchecked::forget(way.name);
                 way.note().map(|()| Outcome::ok())
             }
@@ -83,10 +89,15 @@ impl Module for EtcdFallback {
     }
 }
 
-/// Only root can read the process of another user. The kubelet applies an edited manifest by itself.
-fn has_way_back(runtime: Runtime) -> bool {
-    matches!(runtime, Runtime::Systemd | Runtime::Docker | Runtime::Podman)
+/// Whether a restart is recorded. Only root can read the process of another user.
+fn has_record(runtime: Runtime) -> bool {
+    matches!(runtime, Runtime::Systemd | Runtime::Docker | Runtime::Podman | Runtime::StaticPod)
         && rustix::process::geteuid().is_root()
+}
+
+/// Whether a member can start again as its process ran. The kubelet applies an edited manifest by itself.
+fn has_way_back(runtime: Runtime) -> bool {
+    has_record(runtime) && runtime != Runtime::StaticPod
 }
 
 /// Notes what a process runs with, unless that is known.
@@ -116,12 +127,12 @@ pub(crate) fn in_use(runtime: Runtime, name: &str, settings: &StartSettings) -> 
 
 /// Whether a restart has begun, and has not passed its check.
 pub(crate) fn is_unchecked(runtime: Runtime, name: &str) -> bool {
-    has_way_back(runtime) && Unchecked::exists(name)
+    has_record(runtime) && Unchecked::exists(name)
 }
 
 /// For a member that is stopped for good.
 pub(crate) fn forget_restart(runtime: Runtime, name: &str) {
-    if has_way_back(runtime) {
+    if has_record(runtime) {
         Unchecked::forget(name);
     }
 }
@@ -148,7 +159,7 @@ fn warning(former: &Former, shows_changes: bool) -> Option<String> {
 struct WayBack<'a> {
     ctx: &'a Ctx,
     runtime: Runtime,
-    /// Of the unit or the container.
+    /// Of the unit, the container or the manifest.
     name: &'a str,
     process: &'a Args,
     member: Member<'a>,
@@ -165,7 +176,7 @@ impl WayBack<'_> {
     }
 
     fn note(&self) -> Result<(), Failure> {
-        if Former::valid(self.name).is_some() {
+        if !has_way_back(self.runtime) || Former::valid(self.name).is_some() {
             return Ok(());
         }
         Former::forget(self.name);
@@ -176,6 +187,13 @@ impl WayBack<'_> {
         let (ctx, warns) = (self.ctx, args.bool("warn"));
         let is_in_use = self.runtime == Runtime::Systemd && drop_in(self.name).exists();
         let mut running = Former::valid(self.name).or_else(|| self.running());
+        let process = running.as_ref().map_or_default(|it| it.process);
+        if !has_way_back(self.runtime) {
+            running = None;
+            if !ctx.check && args.bool("rollback") {
+                self.keep_manifest()?;
+            }
+        }
         if let Some(running) = &mut running {
             running.is_fallback |= is_in_use;
             running.container = self.member.spec().map(Definition::of);
@@ -186,7 +204,6 @@ impl WayBack<'_> {
 
         // After an interrupted restart, the last process that has passed a check is the one before it.
         let earlier = Unchecked::load(self.name);
-        let process = running.as_ref().map_or_default(|it| it.process);
         let mut record = Unchecked {
             process,
             is_repeated: earlier.as_ref().is_some_and(|it| it.is_repeated || it.process != process),
@@ -330,7 +347,11 @@ impl WayBack<'_> {
             return Ok(Outcome::changed_if(fallback.is_some()));
         }
 
-        let outcome = former.map_or_else(|| Ok(Outcome::ok()), |former| self.return_to(&former))?;
+        let outcome = match (self.put_edits_back()?, former) {
+            (files, former) if !files.is_empty() => self.restart_with(&files, former.as_ref())?,
+            (_, Some(former)) => self.return_to(&former)?,
+            (_, None) => Outcome::ok(),
+        };
         // A member that is down counts as done nowhere.
         if running.is_none() {
             Unchecked::forget(self.name);
@@ -362,10 +383,7 @@ impl WayBack<'_> {
         } else {
             unit::install(self.ctx, self.name, former)?;
             unit::restart(self.ctx, self.name)?;
-            format!(
-                "They are in {}. Your change is kept: correct it, and restart the member again",
-                drop_in(self.name).display()
-            )
+            unit::advice(self.name)
         };
         Ok(Outcome::changed().with("why", why.join("; ")).with("next", next))
     }

@@ -12,6 +12,7 @@ pub(crate) mod text;
 use super::etcd_service::{self, PROCESS, manifest};
 use super::etcd_trial::{self, Member, Wishes};
 use crate::examiner::settings::{StartSettings, UnitVersion};
+use crate::rollback::Rollback;
 use quorate_module::args::Args;
 use quorate_module::files::{self, WantedAttributes, io_failure};
 use quorate_module::spec::{Param, ParamType, Spec};
@@ -38,6 +39,7 @@ static SPEC: Spec = Spec::new(
     Param::path("data").doc("The data directory of the running member. Default: the one in its settings."),
     Param::str("suffix").default_str(".before-set").doc("The end of the name of each file's copy. An existing copy is kept."),
     Param::bool("hide_copy").default_bool(false).doc("Begin the copy's name with a dot if a pattern in the unit's `EnvironmentFile` could match it."),
+    Param::bool("rollback").default_bool(false).doc("Whether `etcd_fallback` takes the edit back if the next restart does not pass its check."),
 ]);
 
 /// New texts by the paths of their files.
@@ -99,7 +101,7 @@ impl Module for EtcdSetting {
             let (old, copy) =
                 (read(path).unwrap_or_default(), copy_of(path, args.text("suffix"), hides_copies));
             if !ctx.check {
-                write(path, new, &copy)?;
+                write(path, new, &copy, args.bool("rollback"))?;
             }
             edits.push(Value::from(
                 dict! {"path" => path, "copy" => copy, "lines" => changed_lines(&old, new)},
@@ -265,7 +267,7 @@ pub(super) fn copy_of(path: &str, suffix: &str, is_hidden: bool) -> String {
     }
 }
 
-fn write(path: &str, text: &str, copy: &str) -> Result<(), Failure> {
+fn write(path: &str, text: &str, copy: &str, has_rollback: bool) -> Result<(), Failure> {
     let keep = || {
         let original = std::fs::metadata(path)?;
         std::fs::copy(path, copy)?;
@@ -274,7 +276,12 @@ fn write(path: &str, text: &str, copy: &str) -> Result<(), Failure> {
     if !std::path::Path::new(copy).exists() {
         keep().map_err(|error| io_failure("could not write", copy, &error))?;
     }
-    files::write_text(&files::real_path(path), text, &WantedAttributes::default())
+    let rollback = Rollback::of_member(path);
+    if has_rollback {
+        rollback.validate()?;
+        return rollback.replace(text, &WantedAttributes::default());
+    }
+    files::write_text(&rollback.file, text, &WantedAttributes::default())
 }
 
 /// The lines that differ, each with `-` or `+`.

@@ -31,7 +31,8 @@ pub(super) struct Unchecked {
 
 /// The second one is for a full disk, whose cure may be the restart. `roles/etcd/tasks/launch.yml` has both, too.
 fn places(name: &str) -> [String; 2] {
-    let name = name.trim_end_matches(".service");
+    // A static pod has the path of its manifest for a name.
+    let name = name.rsplit('/').next().unwrap_or(name).trim_end_matches(".service");
     [format!("{FOLDER}/{name}.unchecked"), format!("/run/quorate-{name}.unchecked")]
 }
 

@@ -31,7 +31,17 @@ pub(crate) fn end(ctx: &Ctx, unit: &str) -> Result<bool, Failure> {
     for number in 0..READ_AT_START.len() {
         std::fs::remove_file(copy(unit, number)).ok();
     }
-    systemctl(ctx, &["daemon-reload"]).map(|()| true)
+    reload(ctx).map(|()| true)
+}
+
+pub(super) fn reload(ctx: &Ctx) -> Result<(), Failure> {
+    systemctl(ctx, &["daemon-reload"])
+}
+
+/// What the user does about a drop-in.
+pub(super) fn advice(unit: &str) -> String {
+    let path = drop_in(unit);
+    format!("They are in {}. Your change is kept: correct it, and restart the member again", path.display())
 }
 
 pub(super) fn install(ctx: &Ctx, unit: &str, former: &Former) -> Result<(), Failure> {
@@ -58,7 +68,7 @@ pub(super) fn install(ctx: &Ctx, unit: &str, former: &Former) -> Result<(), Fail
     }
     files::write(&name, text.as_bytes(), &with_mode("0644"))?;
     super::shadows::write(unit, &former.unit_files)?;
-    systemctl(ctx, &["daemon-reload"])
+    reload(ctx)
 }
 
 fn has_failed_hook(ctx: &Ctx, unit: &str) -> bool {

@@ -47,6 +47,12 @@ impl ManifestFile {
         Manifest::read(&self.text()?)
     }
 
+    /// Its text with the `flags` of `process`, if they change it.
+    pub(crate) fn changed_by(&self, process: &Args) -> Option<String> {
+        let text = self.text()?;
+        manifest::change(&text, &pairs(process, "flags"), None).filter(|changed| *changed != text)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<(), Failure> {
         std::fs::rename(from, to)
             .map_err(|error| io_failure("could not move", &self.0.to_string_lossy(), &error))

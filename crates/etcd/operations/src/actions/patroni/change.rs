@@ -292,8 +292,7 @@ impl Work<'_> {
         let (mut valid, mut outdated) = (Texts::new(), Vec::new());
         for &file in program.files() {
             let Some(kept) = self.on(host).kept(file.path()).await? else { continue };
-            let present = self.on(host).read(file.path()).await?.unwrap_or_default();
-            match kept.rollback(file, &present) {
+            match kept.rollback(file) {
                 Some(former) => drop(valid.insert(file, former)),
                 None => outdated.push(file),
             }

@@ -24,9 +24,7 @@ impl Work<'_> {
         let host = &instance.host;
         for path in &editors.flat_map(Editor::paths).collect::<Vec<_>>() {
             match self.on(host).kept(path).await.map_err(TaskFailure::action)? {
-                Some(kept)
-                    if kept.tried == self.on(host).read(path).await.map_err(TaskFailure::action)? =>
-                {
+                Some(kept) if kept.tried.as_ref() == Some(&kept.present) => {
                     self.edited.insert((host.clone(), path.clone()));
                 }
                 Some(_) => {

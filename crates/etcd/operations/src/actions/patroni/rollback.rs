@@ -1,29 +1,22 @@
 //! Replaces a file of a client, and keeps its rollback on the host until the change has passed its check.
 //!
-//! `FILE.former` has the last version that was verified, and `FILE.tried` the one that the change has written.
-//!
 //! **Invariant:** a rollback belongs to one change. Once something else has written the file, it is dropped.
 //!
-//! Not here: the checks, and when a change is taken back ([`roll`](super::roll)).
+//! Not here: the kept files, which the host handles as those of members (`crates/etcd/member/src/rollback.rs`); the checks, and
+//! when a change is taken back ([`roll`](super::roll)).
 
 use super::Work;
 use super::files::{File, Text};
+use quorate_host::ROLLBACK;
 use quorate_host::clients::variables_drop_in;
 use quorate_observe::clients::script;
 use quorate_observe::context::cluster::EtcdContext;
 use quorate_observe::patroni::editor::{Edit, Editor, Preparation};
+use quorate_value::{Dict, Value, dict, str_of};
 use zeroize::Zeroizing;
 
-/// Replaces the file `$1` by the input. Only root may read a file of vip-manager that has a password, unless `$2` says that
-/// it is of others. Such a file keeps its mode, and a copy for its owner.
-const REPLACE: &str = r#"set -e; [ -e "$1" ] || (umask 022; install -D -m 640 -g postgres /dev/null "$1")
-file=$(readlink -f "$1"); trap 'rm -f "$file.next" "$file.part"' EXIT
-umask 077; cat >"$file.next"; cp "$file.next" "$file.part"
-chown --reference="$file" "$file.next"; [ -z "$2" ] && grep -q '^etcd-password:' "$file.next" || chmod --reference="$file" "$file.next"
-[ -z "$2" ] || ln -f --backup=numbered "$file" "$file.before-quorate"
-sync "$file.next" "$file.part"
-[ -e "$file.former" ] || ln "$file" "$file.former"
-mv -T "$file.part" "$file.tried"; mv -T "$file.next" "$file""#;
+/// Gives the owner of the file `$1` a copy. Earlier ones get a number.
+const COPY: &str = r#"file=$(readlink -f "$1") && ln -f --backup=numbered "$file" "$file.before-quorate""#;
 
 /// Writes the file of variables `$1`, and adds the lines `$3` to the drop-in `$2`. Neither changes what the program runs with,
 /// so the file keeps its time. A new drop-in needs the file, and a changed file needs the drop-in. The group of the user of the
@@ -41,25 +34,23 @@ drop_in() {
 }
 if [ -e "$unit" ]; then drop_in; variables; else variables; drop_in; fi"#;
 
-/// Prints the file `$1` with the suffix `$2`, if that exists, and then `#`.
-const READ: &str = r#"file=$(readlink -m "$1")$2; [ ! -e "$file" ] || { cat "$file" && echo '#'; }"#;
-
-/// The file keeps its time, so a program that has not restarted since need not.
-const PUT_BACK: &str = r#"file=$(readlink -f "$1") && mv -T "$file.former" "$file" && rm -f "$file.tried""#;
-
-const FORGET: &str = r#"for file; do file=$(readlink -m "$file"); rm -f "$file.former" "$file.tried"; done"#;
-
 /// What a change that was not verified has left beside a file.
 pub(super) struct Kept {
     pub(super) former: Text,
     /// `None` if it is not known.
     pub(super) tried: Option<Text>,
+    pub(super) present: Text,
+}
+
+fn text_in(result: &Dict, name: &str) -> Option<Text> {
+    result.get(name).and_then(Value::as_str).map(|text| Zeroizing::new(text.to_owned()))
 }
 
 impl Kept {
-    /// The text that takes the change back; `None` if the `present` one is from another change. Operations on etcd write only
+    /// The text that takes the change back; `None` if the present one is from another change. Operations on etcd write only
     /// the lines for etcd, so those stay, and the rest keeps its rollback.
-    pub(super) fn rollback(self, file: File, present: &str) -> Option<Text> {
+    pub(super) fn rollback(self, file: File) -> Option<Text> {
+        let present = &self.present;
         match &self.tried {
             Some(tried) if !file.is_same(&file.with_etcd_of(tried, present), present) => None,
             Some(tried) if !file.is_same(tried, present) => Some(file.with_etcd_of(&self.former, present)),
@@ -75,12 +66,14 @@ pub(crate) struct Files<'a> {
 }
 
 impl Files<'_> {
-    /// Replaces a file, and keeps its present version, unless an earlier one is kept.
+    /// Replaces a file, and keeps its present version, unless an earlier one is kept. Only its owner may read a file of
+    /// vip-manager that has a password.
     pub(super) async fn replace(&self, path: &str, text: &str) -> Result<(), String> {
-        self.run(REPLACE, &[path], text).await.map(drop)
+        let is_secret = text.lines().any(|line| line.starts_with("etcd-password:"));
+        self.ask("replaced", &[path], dict! {"text" => text, "is_secret" => is_secret}).await.map(drop)
     }
 
-    /// The same for a program that Quorate has not installed.
+    /// The same for a program that Quorate has not installed. Its file keeps its mode, and a copy.
     pub(crate) async fn edit(&self, editor: &Editor, edit: &Edit) -> Result<(), String> {
         if let Some(Preparation { variables, drop_in }) = editor.preparation(edit) {
             self.run(
@@ -90,32 +83,41 @@ impl Files<'_> {
             )
             .await?;
         }
-        self.run(REPLACE, &[&edit.path, "of others"], &edit.text).await.map(drop)
+        self.run(COPY, &[&edit.path], "").await?;
+        self.ask("replaced", &[&edit.path], dict! {"text" => edit.text.as_str()}).await.map(drop)
     }
 
     /// Puts the kept version of a file in its place.
     pub(super) async fn put_back(&self, path: &str) -> Result<(), String> {
-        self.run(PUT_BACK, &[path], "").await.map(drop)
+        self.ask("put_back", &[path], Dict::new()).await.map(drop)
     }
 
     /// `None` if it does not exist.
     pub(crate) async fn read(&self, path: &str) -> Result<Option<Text>, String> {
-        self.read_beside(path, "").await
+        Ok(text_in(&self.ask("read", &[path], Dict::new()).await?, "present"))
     }
 
     /// What an interrupted change has kept of a file.
     pub(super) async fn kept(&self, path: &str) -> Result<Option<Kept>, String> {
-        let Some(former) = self.read_beside(path, ".former").await? else { return Ok(None) };
-        Ok(Some(Kept { former, tried: self.read_beside(path, ".tried").await? }))
+        let texts = self.ask("read", &[path], Dict::new()).await?;
+        let (tried, present) = (text_in(&texts, "tried"), text_in(&texts, "present").unwrap_or_default());
+        Ok(text_in(&texts, "former").map(|former| Kept { former, tried, present }))
     }
 
     pub(crate) async fn drop_rollback(&self, paths: &[&str]) -> Result<(), String> {
-        self.run(FORGET, paths, "").await.map(drop)
+        self.ask("dropped", paths, Dict::new()).await.map(drop)
     }
 
-    async fn read_beside(&self, path: &str, suffix: &str) -> Result<Option<Text>, String> {
-        let printed = Zeroizing::new(self.run(READ, &[path, suffix], "").await?);
-        Ok(printed.strip_suffix('#').map(|text| Zeroizing::new(text.to_owned())))
+    async fn ask(&self, state: &str, paths: &[&str], mut args: Dict) -> Result<Dict, String> {
+        args.insert("state", state);
+        args.insert("paths", paths.iter().map(|path| Value::from(*path)).collect::<Value>());
+        let host = self.host;
+        let result = script::module(self.context, host, ROLLBACK, args, true).await;
+        let result = result.map_err(|error| format!("{host}: {error}"))?;
+        if result.get("failed").is_some_and(Value::is_truthy) {
+            return Err(format!("{host}: {}", result.get("msg").map_or_default(str_of)));
+        }
+        Ok(result)
     }
 
     pub(crate) async fn run(&self, script: &str, args: &[&str], input: &str) -> Result<String, String> {
@@ -136,8 +138,8 @@ mod tests {
 
     fn rollback(file: File, [former, tried, present]: [&str; 3]) -> Option<String> {
         let text = |text: &str| Zeroizing::new(text.to_owned());
-        let kept = Kept { former: text(former), tried: Some(text(tried)) };
-        kept.rollback(file, present).map(|text| (*text).clone())
+        let kept = Kept { former: text(former), tried: Some(text(tried)), present: text(present) };
+        kept.rollback(file).map(|text| (*text).clone())
     }
 
     #[test]
