@@ -1,5 +1,5 @@
-# A Patroni before 3.0.3 loses confirmed rows even with synchronous replication, so its unit starts it through files/patroni. One that runs
-# without it is restarted by follow.yml.
+# A Patroni before 3.0.3 loses confirmed rows even with synchronous replication, and one before 4.1.1 steps down if its login has expired.
+# So its unit starts it through files/patroni. follow.yml restarts one that runs without it, and has one of these faults.
 - name: Read Patroni's release and its interpreter
   ansible.builtin.command:
     argv: [sh, -c, '[ ! -e "$1" ] || { "$1" --version && head -n 1 "$1"; }', sh, /usr/bin/patroni]
@@ -8,7 +8,7 @@
   check_mode: false
 
 - vars:
-    is_affected: "{{ pg_program.stdout != '' and pg_program.stdout.split()[1] is version('3.0.3', '<') }}"
+    is_affected: "{{ pg_program.stdout != '' and pg_program.stdout.split()[1] is version('4.1.1', '<') }}"
     program: /usr/local/lib/quorate/patroni
     # Additions of the user come later, and override it. On the Red Hat family, it has to follow quorate.conf.
     addition: "/etc/systemd/system/patroni.service.d/{{ 'quorate.fence' if pg_by_dnf else '00-quorate-fence' }}.conf"

@@ -5,7 +5,7 @@
 //! **Invariant:** a pause and the mark of who made it are one write: both are in Patroni's key `config`.
 
 use crate::session::{EtcdSession, PAUSE, to_failure};
-use quorate_cluster::kv::ReadConsistency::Linearizable;
+use quorate_cluster::kv::ReadConsistency::{Linearizable, Serializable};
 use quorate_cluster::kv::{Compare, CompareOp, KeyValue, Txn, TxnOp};
 use quorate_cluster::rbac::AuthState;
 use quorate_cluster::{ClusterSpec, EtcdError, MemberClient, Observation};
@@ -85,11 +85,11 @@ impl<'a> Store<'a> {
         Ok(self.retry(|client| async move { client.auth_status().await }).await? == AuthState::Enabled)
     }
 
-    /// Whether authentication is on, and a member may report an expired login as etcd 3.6 and later do.
-    pub async fn has_new_errors(&mut self) -> Result<bool, TaskFailure> {
+    /// Whether authentication is on, and a member may reject an expired login in a way that an older Patroni misses.
+    pub async fn rejects_old_tokens(&mut self) -> Result<bool, TaskFailure> {
         let has_auth = self.has_auth().await?;
         let may_be_new = |seen: &Observation| {
-            releases(seen).iter().any(|it| it.has(Behaviour::NEW_ERRORS))
+            releases(seen).iter().any(|it| it.has(Behaviour::REJECTS_OLD_TOKEN))
                 || seen.members.iter().any(|it| it.status.is_none())
         };
         Ok(has_auth && self.connection.iter().any(|(_, seen)| may_be_new(seen)))
@@ -190,6 +190,7 @@ pub async fn set_pause(client: &MemberClient, prefix: &str, pause: bool) -> Resu
 }
 
 /// The Patronis that have a key with a lease, in any namespace. In a large store, only the usual ones are searched.
+/// It needs no quorum: then, these are the ones that the member has known last.
 pub async fn live(client: &MemberClient) -> Result<Vec<Unlisted>, EtcdError> {
     // all keys that begin with `/`, except those of Kubernetes; `0` is the next character
     let (mut names, after) = tokio::try_join!(
@@ -211,7 +212,7 @@ pub async fn live(client: &MemberClient) -> Result<Vec<Unlisted>, EtcdError> {
         let Some((folder, _)) = name.rsplit_once("/members/") else { continue };
         if names.contains(format!("{folder}/initialize").as_str())
             && let Some(key) =
-                client.get(name.as_bytes(), Linearizable).await?.filter(|it| it.lease.is_some())
+                client.get(name.as_bytes(), Serializable).await?.filter(|it| it.lease.is_some())
             && let Some((host, _)) = api_address(&object(&key)).rsplit_once(':')
         {
             found.push(Unlisted { key: printable(name), address: host.trim_matches(['[', ']']).to_owned() });

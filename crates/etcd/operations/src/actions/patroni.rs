@@ -495,6 +495,14 @@ impl Work<'_> {
             && keys.members.get(&instance.name).is_some_and(MemberKey::may_retake_leader)
     }
 
+    /// Whether a Patroni with a login needs the fence that this run has written. Unlike one that would lose rows, it may run without.
+    fn gains_fence(&self, instance: &Instance, keys: &ClusterKeys) -> bool {
+        let task = value(&self.context.scope(&instance.host), "pg_fence");
+        task.is_some_and(|it| it.get("changed").is_some_and(Value::is_truthy))
+            && instance.user.is_some()
+            && keys.members.get(&instance.name).is_some_and(MemberKey::may_lose_login)
+    }
+
     async fn check_fences(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
         let keys = self.store.read(&instances[0].prefix).await?;
         match instances.iter().find(|it| !self.call.check && it.runs() && self.lacks_fence(it, &keys)) {
@@ -528,7 +536,9 @@ impl Work<'_> {
             () if instance.history.as_ref().is_some_and(|known| known != history) => {
                 Some("etcd was restored or rebuilt")
             }
-            () if self.lacks_fence(instance, keys) => Some("it has started without its fence"),
+            () if self.lacks_fence(instance, keys) || self.gains_fence(instance, keys) => {
+                Some("it has started without its fence")
+            }
             () => None,
         }
     }

@@ -134,6 +134,11 @@ impl MemberKey {
         !self.is_fenced && self.release.len() >= 2 && !Behaviour::PATRONI_CHECKS_LEADER.is_in(&self.release)
     }
 
+    /// Whether it does not log in again if a recent etcd has forgotten its token.
+    pub fn may_lose_login(&self) -> bool {
+        !self.is_fenced && !Behaviour::PATRONI_LOGS_IN_FIRST.is_in(&self.release)
+    }
+
     /// Whether Patroni runs a program that must not lose its parent, such as `pg_basebackup`.
     pub(super) fn is_busy(&self) -> bool {
         let tasks = ["creating", "initializing", "bootstrap", "restarting", "stopping"];
@@ -210,9 +215,9 @@ impl ClusterKeys {
         Some(if reasons.is_empty() { "it has only one instance".to_owned() } else { reasons.join("; ") })
     }
 
-    /// Whether a Patroni does not recognize the errors of etcd 3.6 and later.
+    /// Whether a Patroni does not log in again if a recent etcd has forgotten its token.
     pub fn has_old_patroni(&self) -> bool {
-        self.members.values().any(|key| !Behaviour::PATRONI_LOGS_IN_FIRST.is_in(&key.release))
+        self.members.values().any(MemberKey::may_lose_login)
     }
 }
 

@@ -372,6 +372,19 @@ mod tests {
     }
 
     #[test]
+    fn upgrade_warns_of_a_patroni_that_would_lose_its_login() {
+        let mut clients = clients();
+        with_auth(&mut clients, "3.5.16");
+        clients.patronis.iter_mut().for_each(|it| it.has_tls = true);
+        clients.auth.as_mut().unwrap().takes_certificates = true;
+        let warns = |clients: &Clients, to| upgrade(clients, to).unwrap().concat().contains("expired login");
+        assert_eq!([warns(&clients, "3.5.27"), warns(&clients, "3.5.28")], [false, true]);
+
+        clients.keys.values_mut().flat_map(|it| it.members.values_mut()).for_each(|it| it.is_fenced = true);
+        assert!(!warns(&clients, "3.7.1"));
+    }
+
+    #[test]
     fn upgrade_is_refused_for_the_v2_api() {
         let mut clients = clients();
         with_auth(&mut clients, "3.4.23");

@@ -16,8 +16,8 @@ pub struct Stop {
     pub leads: bool,
     /// The other members have a quorum.
     pub keeps_quorum: bool,
-    /// Authentication is on, and members report an expired login as etcd 3.6 and later do.
-    pub has_new_errors: bool,
+    /// Authentication is on, and members reject an expired login in a way that an older Patroni misses.
+    pub rejects_old_tokens: bool,
 }
 
 /// The pause that a cluster needs.
@@ -41,7 +41,7 @@ pub fn need(stop: &Stop, keys: &ClusterKeys, leader: Option<&Patroni>, known: &K
     };
     match () {
         () if keys.lacks_leader() && leader.is_none_or(|it| !it.primary) => Need::None,
-        () if !stop.keeps_quorum || stop.has_new_errors && keys.has_old_patroni() => Need::Absence,
+        () if !stop.keeps_quorum || stop.rejects_old_tokens && keys.has_old_patroni() => Need::Absence,
         () if !stop.leads && leader.is_some_and(uses_others) => Need::None,
         () => Need::Stop,
     }
@@ -103,7 +103,7 @@ mod tests {
             (follower.clone(), "proxy:1", Need::Stop),
             (Stop { leads: true, ..follower.clone() }, "b:1", Need::Stop),
             (Stop { keeps_quorum: false, ..follower.clone() }, "b:1", Need::Absence),
-            (Stop { has_new_errors: true, ..follower }, "b:1", Need::Absence),
+            (Stop { rejects_old_tokens: true, ..follower }, "b:1", Need::Absence),
         ] {
             let leader = Patroni { connections: names(connections), ..clients().patronis.remove(0) };
             assert_eq!(

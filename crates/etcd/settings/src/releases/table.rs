@@ -9,6 +9,8 @@ impl Behaviour {
     pub const LIST_NEEDS_LOGIN: Self = Self { since: &[[3, 4, 42], [3, 5, 28], [3, 6, 9]], source: "etcd's changelogs, CVE-2026-33413" };
     /// etcd reports an expired login in a new form.
     pub const NEW_ERRORS: Self = Self { since: &[[3, 6, 0]], source: "Patroni's release notes of 4.1.1" };
+    /// etcd rejects an expired login in a way that an older Patroni misses: in the new form, or when it renews its lease.
+    pub const REJECTS_OLD_TOKEN: Self = Self { since: &[[3, 4, 42], [3, 5, 28], [3, 6, 0]], source: "Patroni's pull request 3580" };
     /// etcd has no v2 API.
     pub const NO_V2_API: Self = Self { since: &[[3, 6, 0]], source: "etcd's changelog of 3.6.0" };
     /// A learner stays one when its peer URLs change.

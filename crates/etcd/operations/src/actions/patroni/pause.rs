@@ -48,7 +48,7 @@ impl Work<'_> {
         let Err(failure) = Box::pin(held).await else { return Ok(()) };
         let prefix = &instances[0].prefix;
         if !optional
-            || self.store.read(prefix).await?.has_old_patroni() && self.store.has_new_errors().await?
+            || self.store.read(prefix).await?.has_old_patroni() && self.store.rejects_old_tokens().await?
         {
             return Err(failure);
         }
@@ -131,7 +131,7 @@ impl Work<'_> {
         keys: &ClusterKeys,
         host: &str,
     ) -> Result<Need, TaskFailure> {
-        let has_new_errors = self.store.has_new_errors().await?;
+        let rejects_old_tokens = self.store.rejects_old_tokens().await?;
         let Some(seen) = self.store.seen() else { return Ok(Need::Absence) };
         let others = || {
             seen.voters().filter(|it| {
@@ -142,7 +142,7 @@ impl Work<'_> {
             host: host.to_owned(),
             leads: !others().any(|it| it.id == seen.leader),
             keeps_quorum: others().count() >= quorate_cluster::quorum(seen.voters().count()),
-            has_new_errors,
+            rejects_old_tokens,
         };
         let leader = instances.iter().find(|it| keys.leader.as_ref().is_some_and(|key| key.name == it.name));
         Ok(need(&stop, keys, leader.map(|it| &it.facts), &self.store.known()))
