@@ -169,9 +169,13 @@ fn refuse_mistaken_purge(
 
 /// Records a purge for the plan, since its steps will not come to the guard.
 fn foresee_purge(forecast: &Forecast, cluster: &Cluster, hosts: &[String], seen: &Observation) {
-    for host in hosts {
-        let absence =
-            MemberDowntime { title: "its data is moved aside".into(), host: host.clone(), comes_back: false };
+    const TITLE: &str = "its data is moved aside";
+    // A restore asks before its first step, and again before the members stop.
+    let foreseen: Vec<MemberDowntime> =
+        forecast.clusters().into_iter().flat_map(|it| it.steps).map(|(step, _)| step).collect();
+    for host in hosts.iter().filter(|host| !foreseen.iter().any(|it| it.host == **host && it.title == TITLE))
+    {
+        let absence = MemberDowntime { title: TITLE.into(), host: host.clone(), comes_back: false };
         forecast.record_absence(&cluster.spec, seen, cluster.policy.max_lag, absence);
     }
 

@@ -85,6 +85,8 @@ pub struct LiveView {
     pub log: Option<LogEnd>,
     /// The text of each file that was asked for, and exists; `None` in a plan whose earlier tasks would write them.
     pub files: Option<BTreeMap<String, String>>,
+    /// In such a plan, the present ones that it does not delete.
+    pub earlier_files: BTreeMap<String, String>,
     /// The settings in etcd.conf, which is parsed when they are first needed.
     #[serde(skip)]
     pub settings: OnceLock<quorate_settings::Settings>,
@@ -165,6 +167,17 @@ impl LiveView {
     /// Whether the host was asked, and a member runs there or its state is not certain.
     pub fn is_live(&self) -> bool {
         matches!(self.verdict, Some(Liveness::Live | Liveness::Unknown))
+    }
+
+    /// The same with the files whose values a member keeps when its configuration is written again, also in a plan.
+    #[must_use]
+    pub fn with_earlier_files(self) -> Self {
+        Self {
+            files: Some(self.files.unwrap_or(self.earlier_files)),
+            earlier_files: BTreeMap::new(),
+            settings: OnceLock::new(),
+            ..self
+        }
     }
 
     /// The text of the file with this name, in any directory.

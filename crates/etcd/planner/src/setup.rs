@@ -256,7 +256,9 @@ impl SetupInput {
 
     /// A member with data no longer reads its token, so its configuration need not change.
     fn kept_token(&self) -> String {
-        if self.has_our_token(&self.seen) { self.seen.configured_token() } else { self.token.clone() }
+        let seen =
+            if self.seen.files.is_some() { &self.seen } else { &self.seen.clone().with_earlier_files() };
+        if self.has_our_token(seen) { seen.configured_token() } else { self.token.clone() }
     }
 
     /// The token that all founders need: that of an interrupted creation, or else a new one.

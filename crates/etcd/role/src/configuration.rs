@@ -44,7 +44,7 @@ fn inherited_port(vars: &Vars<'_>) -> Result<Option<Settings>> {
 /// This host, and then the one that a new member takes after.
 fn with_models(vars: &Vars<'_>) -> Result<Vec<LiveView>> {
     let mut hosts = vars.read::<Loop<LiveView>>("etcd_conf_models")?.results;
-    hosts.insert(0, vars.seen()?);
+    hosts.insert(0, vars.seen()?.with_earlier_files());
     Ok(hosts)
 }
 

@@ -179,6 +179,11 @@ impl Forecast {
         seen
     }
 
+    /// Whether an earlier task of the plan would delete a path of a host.
+    pub fn deletes(&self, host: &str, path: &str) -> bool {
+        self.inner().planned.get(host).is_some_and(|planned| planned.is_removed(path))
+    }
+
     /// Returns whether a host would have a running member or data at this point of the plan.
     pub fn planned_verdict(&self, host: &str, data: &str, now: Liveness) -> Liveness {
         let inner = self.inner();

@@ -57,6 +57,12 @@ pub(super) async fn live(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     why.extend(evidence_of_host(&facts, seen, &runner, &data));
 
     let mut result = result(&facts, seen, verdict, &why);
+    if let Some(forecast) = call.run.forecast.get().filter(|_| verdict != now) {
+        let present = facts.get("files").and_then(Value::as_dict).into_iter().flatten();
+        let kept = present.filter(|(path, _)| !forecast.deletes(host, &path.json_text()));
+        result
+            .insert("earlier_files", kept.map(|(path, text)| (path.clone(), text.clone())).collect::<Dict>());
+    }
     result.insert("owner_refusal", owner_refusal(call, &facts).unwrap_or_default());
     Ok(result)
 }

@@ -130,6 +130,7 @@ fn each_founding_has_a_token_of_its_own_until_it_is_finished() {
         (EARLIER, |it| began(it, "new", false)),
         (EARLIER, |it| { began(it, "new", true); on_another_host(it); }),
         (EARLIER, |it| began(it, "existing", true)),
+        (EARLIER, |it| { began(it, "existing", true); it.seen.earlier_files = it.seen.files.take().unwrap(); }),
         ("ours", |it| { it.here.remove("c"); }),
     ];
     for (number, (token, change)) in cases.iter().enumerate() {
