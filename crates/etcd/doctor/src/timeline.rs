@@ -259,13 +259,22 @@ fn is_explained(item: &Item, all: &[Item]) -> bool {
     match item.kind {
         Kind::RunEnd | Kind::Handover => true,
         Kind::Stop | Kind::Pause | Kind::Boot if is_in_run => true,
-        // That is how Quorate restarts a Patroni.
-        Kind::Crash => is_in_run && item.program == Program::Patroni && item.detail == "9/KILL",
+        Kind::Stop
+            if here(2.0, &[Kind::Crash]).any(|it| it.program == item.program && it.detail == "9/KILL") =>
+        {
+            true
+        }
+        // That is how Quorate restarts a Patroni, and how it stops the members for a restore or a purge.
+        Kind::Crash => {
+            let is_asked_for = || here(2.0, &[Kind::Stop]).any(|it| it.program == item.program);
+            is_in_run && item.detail == "9/KILL" && (item.program == Program::Patroni || is_asked_for())
+        }
         Kind::Start => is_in_run || here(2.0 * NEAR, &[Kind::Boot]).next().is_some(),
         Kind::NewLeader if near(f64::INFINITY, &[Kind::Election]).any(|it| it.detail == item.detail) => true,
         // The first leader, and that of a cluster that was restored or stopped, follow the starts of its members.
         Kind::Election | Kind::NewLeader => {
-            let has_crash = near(NEAR, &[Kind::Crash]).any(|it| it.program == Program::Etcd);
+            let has_crash =
+                near(NEAR, &[Kind::Crash]).any(|it| it.program == Program::Etcd && !is_explained(it, all));
             let is_first = !has_crash && near(5.0, &[Kind::Start]).any(|it| it.program == Program::Etcd);
             is_in_run && item.is_ordered || is_first
         }

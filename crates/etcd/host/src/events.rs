@@ -128,8 +128,11 @@ pub struct Event {
 }
 
 /// What systemd logs for a unit.
-const OF_UNITS: &[(&str, Kind)] =
-    &[("Main process exited, code=", Kind::Crash), ("systemd[1]: Stopping ", Kind::Stop)];
+const OF_UNITS: &[(&str, Kind)] = &[
+    ("Main process exited, code=", Kind::Crash),
+    ("systemd[1]: Stopping ", Kind::Stop),
+    ("Sent signal SIGKILL to main process", Kind::Stop),
+];
 
 impl Program {
     /// The words by which its lines are recognised. The first that fits counts.
@@ -245,6 +248,10 @@ mod tests {
             (r#"{"msg":"alarm raised","alarm":"NOSPACE"}"#, Some((Kind::Alarm, "NOSPACE"))),
             ("etcd.service: Main process exited, code=killed, status=9/KILL", Some((Kind::Crash, "9/KILL"))),
             ("etcd.service: Main process exited, code=killed, status=15/TERM", None),
+            (
+                "etcd.service: Sent signal SIGKILL to main process 7 (etcd) on client request.",
+                Some((Kind::Stop, "")),
+            ),
             (r#"request "key:\"/slow fdatasync secret\"" took too long"#, None),
         ] {
             assert_eq!(Program::Etcd.read(line), expected.map(|(kind, it)| (kind, it.to_owned())), "{line}");

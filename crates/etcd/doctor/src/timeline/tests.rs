@@ -78,6 +78,24 @@ fn run_hides_its_own_work_but_no_trouble() {
 }
 
 #[test]
+fn kill_of_a_member_is_trouble_unless_a_run_has_asked_for_it() {
+    let name = "`quorate restore` by ann on desk, process 7";
+    let run = [(100, "a", Quorate, Run, name), (160, "a", Quorate, RunEnd, name)];
+    let kill =
+        [(110, "a", Etcd, Crash, "9/KILL"), (120, "a", Etcd, Start, ""), (122, "a", Etcd, Election, "3")];
+    let asked = [(110, "a", Etcd, Stop, "")];
+    let has_trouble = |parts: &[&[_]]| {
+        let mut events: Vec<(u32, &str, Program, Kind, &str)> = parts.concat();
+        events.sort_by_key(|it| it.0);
+        lines(&events, Vec::new()).1
+    };
+
+    assert!(!has_trouble(&[&run, &asked, &kill]));
+    assert!(has_trouble(&[&run, &kill]));
+    assert!(has_trouble(&[&asked, &kill]));
+}
+
+#[test]
 fn switchover_is_no_trouble_and_a_failover_needs_no_log() {
     let ordered = lines(&[(50, "a", Patroni, Order, ""), (60, "b", Patroni, Promotion, "")], Vec::new());
     assert_eq!(ordered, (vec!["00:01:00  switchover of db to b".into()], false));
