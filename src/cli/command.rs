@@ -136,7 +136,7 @@ impl Command {
             Self::Du => hosted::look(du::command(), rest, du::main),
             Self::Undo => undo::run(Mode::Play, rest),
             Self::Etcdctl => etcdctl::main(rest),
-            Self::Patronictl => patronictl::main(rest),
+            Self::Patronictl => hosted::look(patronictl::command(), rest, patronictl::main),
             Self::History => history::main(rest),
             Self::Check => check::main(rest),
             Self::Init => init::main(rest),

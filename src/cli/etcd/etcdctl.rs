@@ -34,7 +34,7 @@ const PIECE: usize = 64 << 10;
 #[command(
     name = "quorate etcdctl",
     disable_version_flag = true,
-    after_help = "etcdctl runs on the first host of the cluster whose member serves; -l chooses another host or cluster. File names in ARGS are those of that host. --user is the login for etcd, -u the one for the host.\n\nExamples:\n  quorate etcdctl member list\n  quorate etcdctl get --prefix /app/ -w json | jq .count\n  quorate etcdctl put /app/config <config.yml\n  quorate etcdctl watch --prefix /app/\n  quorate etcdctl -l 10.0.0.12 endpoint status"
+    after_help = "etcdctl runs on the first host of the cluster whose member serves; -l chooses another host or cluster. File names in ARGS are those of that host. --user is the login for etcd, -u the one for the host.\n\nExamples:\n  quorate etcdctl member list\n  quorate etcdctl --host db1 member list\n  quorate etcdctl get --prefix /app/ -w json | jq .count\n  quorate etcdctl put /app/config <config.yml\n  quorate etcdctl watch --prefix /app/\n  quorate etcdctl -l 10.0.0.12 endpoint status"
 )]
 struct Args {
     /// Command and options for etcdctl; `quorate etcdctl help` lists them
@@ -64,7 +64,7 @@ pub(super) const NOT_OWN: [&str; 14] = [
 
 pub(crate) fn command() -> clap::Command {
     let command = crate::cli::hide_options(<Args as clap::CommandFactory>::command(), &NOT_OWN);
-    command.mut_arg("user", |arg| arg.long("remote-user").alias(None))
+    super::hosted::with_host_options(command.mut_arg("user", |arg| arg.long("remote-user").alias(None)))
 }
 
 /// Runs the command and returns its exit status.
@@ -73,7 +73,11 @@ pub(crate) fn main(args: &[String]) -> u8 {
     if words.first().is_none_or(|word| word == "--help" || word == "-h") {
         own.push("--help".into());
     }
-    crate::cli::run(crate::cli::parsed_with(command(), &own, &[]), |args: Args| etcdctl(args.shape, &words))
+    super::hosted::look(command(), &own, |own| {
+        crate::cli::run(crate::cli::parsed_with(command(), own, &[]), |args: Args| {
+            etcdctl(args.shape, &words)
+        })
+    })
 }
 
 /// Splits a command line into Quorate's options and the arguments for etcdctl. Behind etcdctl's command, `--limit` is

@@ -49,6 +49,11 @@ pub(super) fn with_options(command: Command) -> Command {
     ])
 }
 
+/// The same for a command that does not work with pods.
+pub(super) fn with_host_options(command: Command) -> Command {
+    crate::cli::hide_options(with_options(command), &["statefulset", "context"])
+}
+
 /// The options that select a cluster by its hosts, each with a space in front.
 pub(super) fn selecting(hosts: &[String], peer: Option<&Endpoint>) -> String {
     let peer = peer.map_or_default(|peer| format!(" --peer-url {}", shell(&peer.to_string())));
@@ -117,7 +122,7 @@ pub(super) fn run(
 }
 
 /// The same for a command that is no operation, and whose `main` reads its own words. That reports wrong ones.
-pub(crate) fn look(command: Command, words: &[String], main: fn(&[String]) -> u8) -> u8 {
+pub(crate) fn look(command: Command, words: &[String], main: impl Fn(&[String]) -> u8) -> u8 {
     // `doctor` examines hosts without an inventory
     let imports_hosts = command.get_name() != "quorate doctor";
     let full = short::expand_options(&command, words);
@@ -129,7 +134,7 @@ pub(crate) fn look(command: Command, words: &[String], main: fn(&[String]) -> u8
     let act = |shape: CommonArgs| {
         let mut options = vec![format!("--inventory={}", shape.inventory[0])];
         if !matches.contains_id("user") {
-            options.extend(shape.user.map(|user| format!("--user={user}")));
+            options.extend(shape.user.map(|user| format!("-u{user}")));
         }
         Ok(main(&[options, without_options(&full)].concat()))
     };

@@ -122,7 +122,7 @@ impl Operation {
         match self.without_project {
             None => command,
             Some(_) if self.has_pods => hosted::with_options(command),
-            Some(_) => crate::cli::hide_options(hosted::with_options(command), &["statefulset", "context"]),
+            Some(_) => hosted::with_host_options(command),
         }
     }
 

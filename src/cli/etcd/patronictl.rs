@@ -30,7 +30,7 @@ const READING: [&str; 8] =
 #[command(
     name = "quorate patronictl",
     disable_version_flag = true,
-    after_help = "Quorate's options come before the command of patronictl. If the inventory has several PostgreSQL clusters, name one in ARGS, or choose a host with -l. There is no terminal on the host, so edit-config needs -s, -p or --apply.\n\nExamples:\n  quorate patronictl list\n  quorate patronictl history pg-shop\n  quorate patronictl -i prod.yml switchover --force\n  quorate patronictl -l 10.0.0.21 edit-config --force -s ttl=40"
+    after_help = "Quorate's options come before the command of patronictl. If the inventory has several PostgreSQL clusters, name one in ARGS, or choose a host with -l. There is no terminal on the host, so edit-config needs -s, -p or --apply.\n\nExamples:\n  quorate patronictl list\n  quorate patronictl --host db1 list\n  quorate patronictl history pg-shop\n  quorate patronictl -i prod.yml switchover --force\n  quorate patronictl -l 10.0.0.21 edit-config --force -s ttl=40"
 )]
 struct Args {
     /// Command and options for patronictl; `quorate patronictl -- --help` lists them
@@ -41,7 +41,10 @@ struct Args {
 }
 
 pub(crate) fn command() -> clap::Command {
-    crate::cli::hide_options(<Args as clap::CommandFactory>::command(), &NOT_OWN)
+    super::hosted::with_host_options(crate::cli::hide_options(
+        <Args as clap::CommandFactory>::command(),
+        &NOT_OWN,
+    ))
 }
 
 /// Runs the command and returns its exit status.
