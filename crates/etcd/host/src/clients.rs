@@ -140,6 +140,9 @@ pub struct Patroni {
     pub has_pause_file: bool,
     /// When `pgsql.yml` has written its certificate, in seconds since 1970.
     pub certified: Option<i64>,
+    /// Its process is suspended.
+    #[serde(default)]
+    pub is_frozen: bool,
     /// Whether its process has a watchdog open; `None` if it has no process, or its files cannot be listed.
     #[serde(default)]
     pub has_watchdog: Option<bool>,

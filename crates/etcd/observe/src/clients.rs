@@ -188,6 +188,18 @@ async fn voter(reach: &ClusterConnections, seen: &Observation) -> Option<MemberC
     reach.any_voter(seen).await.ok()
 }
 
+/// Without a quorum, the Patronis that a member has known last.
+pub async fn last_registered(reach: &ClusterConnections, seen: &Observation) -> Vec<Unlisted> {
+    let answering = seen.voters().filter(|it| !seen.commits() && it.status.is_some());
+    for url in answering.filter_map(|it| reach.spec.client_url(it)) {
+        let read = async { keys::live(&MemberClient::connect(&url, &reach.access).await?).await };
+        if let Ok(found) = Box::pin(read).await {
+            return found;
+        }
+    }
+    Vec::new()
+}
+
 /// The release that the member behind a connection has reported.
 fn version_of<'a>(
     client: &MemberClient,

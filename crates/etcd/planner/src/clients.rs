@@ -221,6 +221,8 @@ pub struct Patroni {
     pub is_idle: bool,
     /// PostgreSQL runs as a primary.
     pub primary: bool,
+    /// Its process is suspended.
+    pub is_frozen: bool,
     /// Whether its process has a watchdog open; `None` if that was not seen.
     pub has_watchdog: Option<bool>,
     /// PostgreSQL receives the log of another instance.

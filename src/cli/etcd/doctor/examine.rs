@@ -227,7 +227,14 @@ async fn find_clients(
     seen: &Observation,
 ) -> (Inspected, Clients) {
     let mut inspected = Box::pin(clients::inspect(context, cluster, hosts, PATIENCE)).await;
-    let found = Box::pin(inspected.with_keys(reach, seen)).await;
+    let last = Box::pin(clients::last_registered(reach, seen)).await;
+    let with_keys = async |inspected: &Inspected| {
+        let mut found = Box::pin(inspected.with_keys(reach, seen)).await;
+        let unseen = last.iter().filter(|key| found.patronis.iter().all(|it| it.key() != key.key));
+        found.unknown.extend(unseen.cloned().map(Into::into));
+        found
+    };
+    let found = with_keys(&inspected).await;
     let named = found.registered().map(|it| it.host.clone());
     let named: BTreeSet<String> =
         named.filter(|it| discovery::is_other_machine(it) && !hosts.contains(it)).collect();
@@ -237,7 +244,7 @@ async fn find_clients(
 
     let named = Vec::from_iter(named);
     inspected.extend(Box::pin(clients::inspect(context, cluster, &named, Patience::REPORT.host)).await);
-    let found = Box::pin(inspected.with_keys(reach, seen)).await;
+    let found = with_keys(&inspected).await;
     hosts.extend(named.into_iter().filter(|host| found.patronis.iter().any(|it| it.host == *host)));
     (inspected, found)
 }

@@ -301,21 +301,13 @@ pub(crate) fn started(pid: i64) -> Option<i64> {
 
 /// Whether an etcd process is suspended, and when it started. `None` for other programs, such as a backup.
 fn process_status(pid: i64) -> Option<(bool, Option<i64>)> {
-    let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).ok();
-    let stat = read("stat")?;
-    let (name, rest) = stat.rsplit_once(')')?;
-    let fields: Vec<&str> = rest.split_whitespace().collect();
-    let group = read("cgroup")
-        .and_then(|text| Some(text.lines().find_map(|line| line.strip_prefix("0::"))?.to_owned()));
-    let events =
-        group.and_then(|group| std::fs::read_to_string(format!("/sys/fs/cgroup{group}/cgroup.events")).ok());
-    let is_frozen = fields.first() == Some(&"T") || events.is_some_and(|text| text.contains("frozen 1"));
+    let process = super::Process(pid);
     // etcd locks its store, and no reader does
     let has_lock = || {
         std::fs::read_to_string("/proc/locks")
             .is_ok_and(|locks| locks.split_whitespace().any(|word| word == pid.to_string()))
     };
-    (name.contains("etcd") || has_lock()).then(|| (is_frozen, super::Process(pid).started()))
+    (process.name().contains("etcd") || has_lock()).then(|| (process.is_frozen(), process.started()))
 }
 
 /// [`Salvage::with`] for a member with these settings. If a separate directory has no log, its disk may only be

@@ -114,6 +114,14 @@ impl Process {
         stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().map(str::to_owned).collect()
     }
 
+    /// Whether a signal or the freezer of its cgroup has suspended it.
+    pub(crate) fn is_frozen(self) -> bool {
+        let groups = self.read("cgroup");
+        let group = groups.lines().find_map(|line| line.strip_prefix("0::"));
+        self.stat().first().is_some_and(|state| state == "T")
+            || group.is_some_and(|it| text(format!("/sys/fs/cgroup{it}/cgroup.events")).contains("frozen 1"))
+    }
+
     /// When it started, in the kernel's ticks. That tells it from a later process with its ID.
     pub(crate) fn ticks(self) -> Option<u64> {
         self.stat().get(19)?.parse().ok()

@@ -398,6 +398,7 @@ impl Instance {
             is_idle: postgres.data.starts_with('/') && !postgres.runs,
             release: release(&found.release),
             primary: postgres.is_primary,
+            is_frozen: found.is_frozen,
             has_watchdog: found.has_watchdog,
             replicates: postgres.replicates,
             is_empty: postgres.data.starts_with('/') && postgres.identifier.is_none(),

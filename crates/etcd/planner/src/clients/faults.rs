@@ -215,7 +215,7 @@ pub enum Fault {
     #[error("Patroni of PostgreSQL cluster {0} uses etcd's v2 API, which etcd 3.6 no longer has")]
     OldApi(String),
     #[error(
-        "Patroni of PostgreSQL cluster {0} does not recognize an expired login of etcd 3.6 and later, so its primary \
+        "Patroni of PostgreSQL cluster {0} does not recognize an expired login with this release of etcd, so its primary \
          may step down if a member fails: upgrade Patroni to 4.1.1 or later"
     )]
     OldPatroni(String),
@@ -472,7 +472,7 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
         || v2 > 0 && patronis.iter().all(is_replica) && !is_fed_by_other;
     let keyless = clients.keyless(patronis);
     let is_alone = patronis.len() == 1 && keys.is_some_and(|keys| keys.members.len() == 1);
-    let expires = clients.has_auth_with(Behaviour::NEW_ERRORS);
+    let expires = clients.has_auth_with(Behaviour::REJECTS_OLD_TOKEN);
     [
         match (v2, has_moved) {
             (0, _) => keys.is_none().then(|| Fault::Unread(scope())),
@@ -540,6 +540,10 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
         }
         let unit = patroni.unit.clone().unwrap_or_else(|| "patroni".into());
         return Some(Fault::Stopped { host, unit, has_failed: patroni.state == UnitState::Failed });
+    }
+    if patroni.is_frozen {
+        let why = "its process is suspended, as SIGSTOP or `systemctl freeze` does it";
+        return Some(Fault::LostEtcd { host, why: why.to_owned() });
     }
     let release = clients.release(patroni).to_vec();
     let blocked = Obstacle::of(clients, patroni).map(|obstacle| Fault::Blocked {
@@ -708,6 +712,7 @@ mod tests {
         let cases: &[(Change, Severity, &str, &str)] = &[
             (|c, _| c.patronis[1].state = UnitState::Failed, Broken, "patroni is not running on r", "'systemctl start patroni' -i x"),
             (|c, _| c.patronis[1].fatal = Some("system ID mismatch".into()), Broken, "Patroni on r exits with an error: system ID mismatch. Before you start it again: its data directory", ""),
+            (|c, _| c.patronis[1].is_frozen = true, Broken, "Patroni on r does not work: its process is suspended", "sync --clients -i x"),
             (|c, _| drop(keys(c).members.remove("r")), Broken, "Patroni on r does not work: it has no key", "sync --clients -i x"),
             (|c, _| keys(c).members.get_mut("p").unwrap().age = Duration::from_secs(16), Broken, "Patroni on p does not work: it does not renew", "sync --clients -i x"),
             (|c, _| { c.patronis[1].state = UnitState::Unreachable; keys(c).members.remove("r"); }, Broken, "Patroni on r has no key", ""),

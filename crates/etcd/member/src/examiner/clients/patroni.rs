@@ -153,6 +153,7 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
             .ok()
             .filter(|_| is_ours)
             .map(|it| it.mtime()),
+        is_frozen: main.is_some_and(Process::is_frozen),
         has_watchdog: main.and_then(has_watchdog),
         postgres,
         texts,
