@@ -62,6 +62,7 @@ const SCRIPTS: &[(&str, &[&str])] = &[
     ),
     ("soak::worlds", &["worlds/run", "--jobs=4", "--again"]),
     ("soak::heavy_worlds", &["worlds/run", "heavy.txt"]),
+    ("soak::abandoned_worlds", &["worlds/run", "--jobs=4", "abandoned.txt"]),
     ("soak::new_worlds", &["worlds/run", "--shrink", "--new=50"]),
     ("soak::report_in_a_browser", &["browser/run"]),
     ("soak::chaos", &["chaos/run"]),

@@ -19,7 +19,7 @@ import witness
 from access import SUDO_PASSWORD
 from audit import Audit
 from hosts import PASSWORD, Site
-from kills import KILLED, killing
+from kills import INTERRUPTED, KILLED, killing
 from lab import HERE, Result, must
 from reports import PENDING, Answer
 from world import Ending, Event
@@ -79,7 +79,7 @@ class Operator:
         self.site.transcript.append(
             f"$ {command}\n{self.printed[-3000:]}[{result.returncode} after {time.monotonic() - began:.0f} s]"
         )
-        if has_crashed(result) and not (is_killed and result.returncode in KILLED):
+        if has_crashed(result) and not (is_killed and result.returncode in (*KILLED, INTERRUPTED)):
             raise Ending("untrue", f"`{command}` has crashed, with the status {result.returncode}")
         return result
 
@@ -260,20 +260,20 @@ class Operator:
                 self.kill = "never"
         return result
 
-    def interrupt(self, words: str, moment: str | Callable[[], object]) -> None:
+    def interrupt(self, words: str, moment: str | Callable[[], object], how: str = "KILL") -> None:
         """Kills a command at a moment of `killing`, or as soon as something holds, and does not run it again."""
         command = self.addressed(words)
         if isinstance(moment, str):
-            result = self.type(command, killing(command, moment), is_killed=True)
+            result = self.type(command, killing(command, moment, how), is_killed=True)
         else:
             with ThreadPoolExecutor() as pool:
                 running = pool.submit(self.type, command, f"echo $$ >../pid; exec {command}", is_killed=True)
                 while not running.done() and not moment():
                     time.sleep(0.1)
                 if not running.done():
-                    os.kill(int((self.site.lab.work / "pid").read_text()), signal.SIGKILL)
+                    os.kill(int((self.site.lab.work / "pid").read_text()), signal.Signals[f"SIG{how}"])
             result = running.result()
-        if result.returncode not in KILLED:
+        if result.returncode not in (*KILLED, INTERRUPTED):
             raise Ending(
                 "untrue" if result.returncode else "skipped",
                 f"`{command}` has ended with {result.returncode} before its kill",

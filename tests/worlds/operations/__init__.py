@@ -2,6 +2,7 @@
 
 from . import upkeep  # noqa: F401 (first, since it has the simplest one)
 from . import (  # noqa: F401
+    abandoned,
     certificates,
     containers,
     creation,
