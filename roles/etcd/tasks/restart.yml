@@ -50,7 +50,7 @@
             etcd_stopped: ["{{ etcd_turn }}"]
           when: etcd_patronis != []
 
-        - name: Check that the same works there again, and that the member keeps running
+        - name: Check clients and peers, and that the member keeps running
           etcd_plan:
             request: served
             worked: "{{ etcd_served.works }}"
@@ -95,7 +95,7 @@
           ignore_errors: true    # PostgreSQL is resumed in any case
           when: etcd_way_back.why is defined
 
-        - name: Check that all works there as before
+        - name: Check clients and peers after the rollback
           etcd_plan:
             request: served
             worked: "{{ etcd_served.works }}"

@@ -70,7 +70,7 @@ struct Args {
     /// Also overwrite keys that a client has written after the mistake
     #[arg(long, requires = "earlier")]
     overwrite: bool,
-    /// Only show the plan if it has more keys or another earlier state than the one that printed this value
+    /// Write nothing if the plan has changed since the preview that printed this value
     #[arg(long, value_name = "KEYS.CHECKSUM", requires = "earlier", value_parser = shown)]
     shown: Option<(u64, u32)>,
     /// Save a snapshot, and carry out the plan
