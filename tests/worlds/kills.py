@@ -19,8 +19,8 @@ def killing(command: str, moment: str, signal: str = "KILL") -> str:
     if is_seconds(moment):
         return f"timeout --foreground -s {signal} {moment} {command}"
     task, _, delay = moment.partition("+")
-    line = f"^ *{task}" if task.startswith("PostgreSQL") else f"^TASK .*{task}"
+    line = f"^ *{task}" if task.startswith("PostgreSQL") else f"^(TASK |changed: ).*{task}"
     pattern = shlex.quote(f"^step {moment}:" if moment.isdigit() else line)
     kill = f"{{ {f'sleep {delay}; ' * bool(delay)}kill -{signal} $$; pattern=^never; }}"
-    # a playbook names its tasks only with this callback
+    # A playbook names its tasks only with this callback. A command names those that have changed something, after their end.
     return f"""export ANSIBLE_STDOUT_CALLBACK=default; pattern={pattern}; exec {command} > >(while read -r line; do echo "$line"; [[ ! $line =~ $pattern ]] || {kill}; done)"""

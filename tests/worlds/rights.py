@@ -20,12 +20,12 @@ LIFE = [
     r"/var/backups/quorate/.*|/var/lib/quorate-etcd-backup/[^/]*/(proven|error)|(unit|process .* of) quorate-etcd-backup-.*\.service.*",
     r"{data}/member/\.identity",  # of that timer, too
     r"key app|/run/app\.written",  # of coredns.sh
-    f"{APP}/(written|pulse|tick|rows|created)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
+    f"{APP}/(written|pulse|tick|rows|created|confirmed-.*)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
     "/var/log/(wtmp|btmp|lastlog|etcd.log|huge.log)|/run/(utmp|motd.dynamic|sudo.*|was-slow-.*|mount/utab.*|xtables.lock)",
     "/var/lib/(sudo|systemd)/.*|.*/[.]kube(/cache.*)?|.*/systemd-private-.*|.*/.sudo_as_admin_successful",
     r"unit (session-|user|systemd-|run-).*|unit .*\.mount",
-    rf"process (sshd\S* of .*|.* of (writer-\d+|busy|creator|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
+    rf"process (sshd\S* of .*|.* of (writer-\d+|orders-[\d.]+|busy|creator|heal|kubelet|containerd|application|dump|init|systemd-.*|{OF_CLIENTS})\.\w+ .*)",
 ]
 # The helper, the results that it keeps, the notes on running processes and restarts, and what ends a pause and then removes itself.
 RECORDS = [

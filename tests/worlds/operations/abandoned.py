@@ -132,6 +132,7 @@ for work in restart, remove, auth, new_ca, restore, pgsql, drain:
             partial(leave_alone, work=work, way=way),
             weight=0,
             needs=WITH_PATRONI,
+            has_steps=work in (restart, remove),
             moves_primary=way == "rebooted" or work is drain,
             interrupts=work is restore,
         )
