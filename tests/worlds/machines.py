@@ -70,6 +70,8 @@ def translate(site: Site, host: str) -> None:
         chain private {{ type filter hook output priority 0; ip daddr {host} tcp dport 23-9999 reject with tcp reset; }}
     }}"""
     must(site.lab.shell(f"ip route replace {public_address(host)} via {host} && nft '{rules}'"))
+    with (site.lab.work / "ssh_config").open("a") as config:
+        config.write(f"Host {public_address(host)}\n  HostKeyAlias {host}\nHost *\n")
 
 
 def describe(site: Site) -> None:
