@@ -7,50 +7,82 @@ mod common;
 use case::{Case, HOSTS, perform};
 use std::path::{Path, PathBuf};
 
-/// Runs tasks on hosts behind a slow link. Returns the output, the round trips, and the names of the files in `HOME`.
-fn over_a_slow_link(head: &str, tasks: &str, hold: usize) -> (String, usize, Vec<String>) {
-    let programs = common::programs();
-    let link = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/differential/slow_link.py");
-    std::os::unix::fs::symlink(link, programs.path().join("docker")).unwrap();
-    let home = tempfile::tempdir().unwrap();
-    let handlers = "[{name: known, debug: {msg: a}}, {name: '{{ 1 }}', listen: topic, debug: {msg: b}}]";
-    let play = format!("- {head}\n  gather_facts: false\n  handlers: {handlers}\n  tasks:\n{tasks}");
-    let case = Case {
-        title: String::new(),
-        files: vec![
-            ("play.yml".into(), play.replace("HOME", &home.path().display().to_string())),
-            ("library/ping".into(), "#!/bin/sh\necho '{\"ansible_facts\": {\"ends\": true}}'\n".into()),
-        ],
-        args: "--forks 5".into(),
-        expected: String::new(),
-        differs: false,
-    };
-    let log = programs.path().join("link");
-    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache");
-    let env = [
-        ("XDG_CACHE_HOME", cache.to_str().unwrap()),
-        ("LINK_LOG", log.to_str().unwrap()),
-        ("LINK_DELAY", "0.1"),
-        ("LINK_HOLD", &hold.to_string()),
-        ("QUORATE_BATCH", if hold == 0 { "off" } else { "on" }),
-    ];
-    let hosts = "h1 ansible_connection=docker\nh2 ansible_connection=docker\n";
-    let printed = perform(&case, programs.path(), hosts, &env);
-    // until the helpers have exited
-    std::fs::File::open(&log).expect(&printed).lock().unwrap();
-    let files =
-        std::fs::read_dir(&home).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    (printed, std::fs::read_to_string(log).unwrap().lines().count(), files.collect())
+/// A run on hosts behind a slow link. `HOME` in its tasks is a new folder.
+#[derive(Clone, Copy)]
+struct Far<'a> {
+    head: &'a str,
+    tasks: &'a str,
+    /// The expected number of jobs in each round trip of a host. If there is none, nothing is sent ahead.
+    jobs: &'a str,
+    command: &'a str,
+}
+
+const ONE_HOST: Far<'_> = Far { head: "hosts: h1", tasks: "", jobs: "1", command: "play" };
+const TWO_HOSTS: Far<'_> = Far { head: "hosts: all", ..ONE_HOST };
+
+/// All units run. Any other command leaves a file with its name in `HOME`.
+const SYSTEMCTL: &str = "#!/bin/sh\ncase $1 in show) printf 'LoadState=loaded\\nActiveState=active\\n' ;; *) touch HOME/$1 ;; esac\n";
+
+impl Far<'_> {
+    /// Returns the output, the round trips of all hosts, and the names of the files in `HOME`.
+    fn run(self) -> (String, usize, Vec<String>) {
+        use std::os::unix::fs::PermissionsExt as _;
+        let Far { head, tasks, jobs, command } = self;
+        let (programs, home) = (common::programs(), tempfile::tempdir().unwrap());
+        let with_home = |text: &str| text.replace("HOME", &home.path().display().to_string());
+
+        let link = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/differential/slow_link.py");
+        std::os::unix::fs::symlink(link, programs.path().join("docker")).unwrap();
+        std::fs::remove_file(programs.path().join("ansible-playbook")).unwrap();
+        let quorate = format!("#!/bin/sh\nexec quorate {command} \"$@\"\n");
+        for (name, text) in [("systemctl", with_home(SYSTEMCTL)), ("ansible-playbook", quorate)] {
+            std::fs::write(programs.path().join(name), text).unwrap();
+            std::fs::set_permissions(programs.path().join(name), std::fs::Permissions::from_mode(0o755))
+                .unwrap();
+        }
+
+        let handlers = "[{name: known, debug: {msg: a}}, {name: '{{ 1 }}', listen: topic, debug: {msg: b}}]";
+        let play = format!("- {head}\n  gather_facts: false\n  handlers: {handlers}\n  tasks:\n{tasks}");
+        let case = Case {
+            title: String::new(),
+            files: vec![
+                ("play.yml".into(), with_home(&play)),
+                ("library/ping".into(), "#!/bin/sh\necho '{\"ansible_facts\": {\"ends\": true}}'\n".into()),
+            ],
+            args: "--forks 5".into(),
+            expected: String::new(),
+            differs: false,
+        };
+        let log = programs.path().join("link");
+        let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache");
+        let env = [
+            ("XDG_CACHE_HOME", cache.to_str().unwrap()),
+            ("LINK_LOG", log.to_str().unwrap()),
+            ("LINK_DELAY", "0.1"),
+            ("LINK_HOLD", if jobs.is_empty() { "0" } else { jobs }),
+            ("QUORATE_BATCH", if jobs.is_empty() { "off" } else { "on" }),
+        ];
+        let hosts = "h1 ansible_connection=docker\nh2 ansible_connection=docker\n";
+        let printed = perform(&case, programs.path(), hosts, &env);
+
+        // until the helpers have exited
+        std::fs::File::open(&log).expect(&printed).lock().unwrap();
+        let files =
+            std::fs::read_dir(&home).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        (printed, std::fs::read_to_string(log).unwrap().lines().count(), files.collect())
+    }
+
+    /// The round trips of these tasks, which have to succeed.
+    fn trips(self, tasks: &str, jobs: &str) -> usize {
+        let (printed, trips, _) = Far { tasks, jobs, ..self }.run();
+        assert!(!printed.contains("\n? "), "{printed}");
+        trips
+    }
 }
 
 /// Tasks between two barriers, and the items of a loop, cost one round trip together.
 #[test]
 fn many_tasks_are_one_round_trip() {
-    let trips = |tasks: &str, hold: usize| {
-        let (printed, trips, _) = over_a_slow_link("hosts: h1", tasks, hold);
-        assert!(printed.contains("failed=0"), "{printed}");
-        trips
-    };
     let safe = [
         "changed_when: false",
         "changed_when: true, notify: [known, topic]",
@@ -59,15 +91,110 @@ fn many_tasks_are_one_round_trip() {
         "ignore_errors: true, no_log: true",
         "environment: {A: b}, check_mode: false, diff: true",
     ];
-    let task = |i: usize| format!("  - {{stat: {{path: /}}, register: seen{i}, {}}}\n", safe[i % safe.len()]);
+    let task = |i: usize| {
+        format!(
+            "  - {{file: {{path: HOME/{i}, state: touch}}, register: seen{i}, {}}}\n",
+            safe[i % safe.len()]
+        )
+    };
     let tasks: String = (0..12).map(task).collect();
     let looped = "  - command: echo {{ item }}\n    loop: '{{ range(12) | list }}'\n";
-    assert_eq!((trips(&tasks, 0), trips(looped, 0)), (12, 12));
-    assert_eq!((trips(&tasks, 12), trips(looped, 12)), (1, 1));
+    assert_eq!((ONE_HOST.trips(&tasks, ""), ONE_HOST.trips(looped, "")), (12, 12));
+    assert_eq!((ONE_HOST.trips(&tasks, "12"), ONE_HOST.trips(looped, "12")), (1, 1));
     // a task that reads what another registers waits for it, and only for it
-    let reads =
-        tasks + "  - debug: {msg: '{{ seen3.stat.exists }}'}\n  - stat: {path: '{{ seen3.stat.path }}'}\n";
-    assert_eq!(trips(&reads, 12), 2);
+    let reads = tasks + "  - debug: {msg: '{{ seen3.dest }}'}\n  - stat: {path: '{{ seen3.dest }}'}\n";
+    assert_eq!(ONE_HOST.trips(&reads, "12,1"), 2);
+}
+
+#[test]
+fn loops_and_skipped_tasks_need_no_round_trips_of_their_own() {
+    let loops = "
+  - {file: {path: 'HOME/{{ inventory_hostname }}{{ item }}', state: touch}, loop: [1, 2, 3], notify: known}
+  - {file: {path: HOME/none, state: touch}, loop: []}
+  - {copy: {dest: 'HOME/{{ inventory_hostname }}{{ item }}', content: a}, loop: [4, 5, 6], when: item != 4}
+  - {file: {path: 'HOME/{{ inventory_hostname }}', state: touch}, loop: [7]}
+";
+    assert_eq!((ONE_HOST.trips(loops, "6"), TWO_HOSTS.trips(loops, "6")), (1, 2));
+
+    let skipped = "
+  - stat: {path: /}
+  - {include_tasks: missing.yml, when: false}
+  - {command: 'false', until: false, delegate_to: h2, when: false}
+  - {command: 'false', loop: [1, 2], when: false}
+  - stat: {path: /}
+";
+    assert_eq!((ONE_HOST.trips(skipped, "2"), TWO_HOSTS.trips(skipped, "2")), (1, 2));
+}
+
+#[test]
+fn one_host_needs_no_barriers() {
+    let tasks = "  - command: 'true'\n  - {shell: 'true', any_errors_fatal: true}\n  - systemd: {name: web, state: restarted}\n";
+    assert_eq!(ONE_HOST.trips(tasks, "3"), 1);
+    assert_eq!(Far { head: "hosts: all\n  serial: 1", ..ONE_HOST }.trips(tasks, "3"), 2);
+    assert_eq!(TWO_HOSTS.trips(tasks, "1,1,1"), 6);
+}
+
+/// Each task has a barrier, or conditions that may stop the host.
+const SECOND_RUN: &str = "
+  - systemd: {name: web, state: started}
+  - {stat: {path: /}, register: top, failed_when: not top.stat.exists}
+  - {file: {path: HOME, state: directory}, any_errors_fatal: true, notify: \"{{ 'known' }}\"}
+  - {systemd: {name: '{{ item }}', state: started}, loop: [a, b, c], loop_control: {label: '{{ item }}'}}
+  - file: {path: /usr/..HOME/missing, state: absent}
+";
+
+#[test]
+fn tasks_that_change_nothing_pass_barriers() {
+    assert_eq!(TWO_HOSTS.trips(SECOND_RUN, "7"), 2);
+
+    // after a change, the other tasks are sent again together
+    let tasks = format!("{SECOND_RUN}  - systemd: {{name: web, state: restarted}}\n{SECOND_RUN}");
+    let (printed, trips, files) = Far { tasks: &tasks, jobs: "15,8", ..ONE_HOST }.run();
+    assert_eq!((trips, &files[..]), (2, &["restart".to_owned()][..]), "{printed}");
+}
+
+#[test]
+fn plan_needs_no_more_round_trips_than_check_mode() {
+    for command in ["play --check", "plan"] {
+        assert_eq!(Far { command, ..TWO_HOSTS }.trips(SECOND_RUN, "7"), 2, "{command}");
+    }
+}
+
+#[test]
+fn a_host_sees_what_another_has_changed_before_a_barrier() {
+    let tasks = "
+  - stat: {path: /}
+  - {command: touch HOME/new, when: inventory_hostname == 'h2', changed_when: false}
+  - {stat: {path: HOME/new}, register: new}
+  - assert: {that: new.stat.exists}
+";
+    TWO_HOSTS.trips(tasks, "1");
+}
+
+#[test]
+fn a_task_reads_what_a_command_has_written_to_the_controller() {
+    let readers = [
+        "copy: {src: HOME/new, dest: HOME/copy}",
+        "assert: {that: \"query('fileglob', 'HOME/new') | length == 1\"}",
+        "fail: {}, when: \"'HOME/new' is not exists\"",
+    ];
+    for reader in readers {
+        ONE_HOST.trips(&format!("  - shell: sleep 0.2; touch HOME/new\n  - {{{reader}}}\n"), "1");
+    }
+}
+
+#[test]
+fn tasks_of_the_guard_wait_for_their_turn() {
+    let second = |task: &str| format!("  - copy: {{dest: HOME/old, content: a}}\n  - {{{task}}}\n");
+    for task in [
+        "systemd: {name: etcd, state: started}",
+        "systemd: {name: docker, state: started}",
+        "systemd: {name: patroni, state: started}",
+        "systemd: {name: store, state: started}, vars: {etcd_unit: store}",
+        "command: systemctl start etcd",
+    ] {
+        assert_eq!(ONE_HOST.trips(&second(task), "1,1"), 2, "{task}");
+    }
 }
 
 /// In each case, the host has no reason to stop, but the controller has.
@@ -80,20 +207,27 @@ fn no_task_runs_after_one_that_the_controller_fails() {
         ("hosts: h1", "stat: {path: /}, failed_when: true"),
         ("hosts: h1", "stat: {path: /}, until: false, retries: 1, delay: 0"),
         ("hosts: h1", "stat: {path: /}, changed_when: true, notify: [known, missing]"),
+        ("hosts: h1", "stat: {path: '{{ 1 / item }}'}, loop: [1, 0, 1]"),
+        ("hosts: h1", "stat: {path: /}, loop: [1], loop_control: {label: '{{ nope }}'}"),
+        ("hosts: h1", "command: 'test {{ item }} = 1', loop: [1, 0, 1]"),
         (free, "stat: {path: /}, changed_when: true, notify: \"{{ 'missing' }}\""),
         (
             "hosts: all",
             "stat: {path: /}, changed_when: true, notify: missing, when: inventory_hostname == 'h1'",
         ),
+        ("hosts: all", "assert: {that: inventory_hostname == 'h1'}, any_errors_fatal: true"),
         // the project's own module, with the name of a built-in one
         ("hosts: h1", "ping: {}"),
     ];
-    for (head, task) in cases {
-        let tasks = format!(
-            "  - copy: {{dest: HOME/before, content: a}}\n  - {{{task}}}\n  - {{file: {{path: HOME/after, state: touch}}, when: ends is undefined}}\n"
-        );
-        let (printed, _, files) = over_a_slow_link(head, &tasks, 1);
-        assert_eq!(files, ["before"], "{task}\n{printed}");
+    // check mode reports no change for the second one
+    for next in ["file: {path: HOME/after, state: touch}", "systemd: {daemon_reload: true}"] {
+        for (head, task) in cases {
+            let tasks = format!(
+                "  - copy: {{dest: HOME/before, content: a}}\n  - {{{task}}}\n  - {{{next}, when: ends is undefined}}\n"
+            );
+            let (printed, _, files) = Far { head, tasks: &tasks, ..ONE_HOST }.run();
+            assert_eq!(files, ["before"], "{task}\n{printed}");
+        }
     }
 }
 

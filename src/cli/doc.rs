@@ -366,7 +366,7 @@ pub(super) fn public_params(spec: &'static Spec) -> impl Iterator<Item = &'stati
 
 fn attributes(spec: &Spec) -> [(&'static str, &'static str); 2] {
     let check = match spec.check {
-        CheckSupport::Full => "full",
+        CheckSupport::Exact | CheckSupport::Full => "full",
         CheckSupport::Partial => "partial",
         CheckSupport::None => "none",
     };

@@ -3,8 +3,9 @@
     target/oracle/bin/python tests/differential/random_failures.py PROGRAMS FIRST_SEED COUNT [--no-shrink]
 
 PROGRAMS is a folder with Quorate as `ansible-playbook`. Compared are the files of the hosts, and whether the run has failed. So a task
-that was sent ahead, and should not have run, shows even if no output names it. A difference is shrunk; the exit status is 1 if
-there is one. Each host is a temporary folder. ansible-core calls its modules in its own processes, which is many times as fast.
+that was sent ahead, and should not have run, shows even if no output names it. Commands also write to the other host and to the
+controller, so a task that has looked too early shows, too. A difference is shrunk; the exit status is 1 if there is one.
+Each host is a temporary folder. ansible-core calls its modules in its own processes, which is many times as fast.
 """
 
 import argparse
@@ -25,6 +26,7 @@ from random_projects import Engine, Entry, Project, ansible_core, files, import_
 
 HOSTS = ["h1", "h2"]
 HOME = "{{ playbook_dir }}/hosts/{{ inventory_hostname }}"
+OTHER_HOME = "{{ playbook_dir }}/hosts/{{ 'h2' if inventory_hostname == 'h1' else 'h1' }}"
 # `bad` is true on the hosts on which a task fails. `nope` is undefined.
 ERROR = "bad and nope"
 TEMPLATE_ERROR = "{{ nope if bad else 1 }}"
@@ -50,7 +52,11 @@ FAILING_KEYWORDS: list[Entry] = [
     LOOP | {"failed_when": "item == 1 and bad"},
     LOOP | {"when": "item != 2 or not bad or nope"},
     LOOP | {"when": "own is undefined or item == 3", "register": "own"},
+    LOOP | {"environment": {"A": "{{ nope if bad and item == 1 else 1 }}"}},
+    LOOP | {"environment": {"A": "{{ nope if bad and item == 3 else 1 }}"}},
     LOOP | {"loop_control": {"label": TEMPLATE_ERROR}},
+    LOOP | {"loop_control": {"label": TEMPLATE_ERROR}, "when": False},
+    LOOP | {"loop_control": {"index_var": "{{ nope if bad else 'index' }}"}},
     LOOP | {"loop_control": {"break_when": "bad"}},
     LOOP | {"loop_control": {"break_when": ERROR}},
 ]
@@ -67,11 +73,18 @@ HARMLESS_KEYWORDS: list[Entry] = [
     {"notify": "known"},
     {"notify": "topic"},
     {"register": "last"},
+    {"changed_when": "1 == 2"},
     {"when": "bad"},
+    {"when": "not bad"},
+    {"when": False},
     {"when": "last is undefined or last is changed"},
     {"ignore_errors": True},
     {"no_log": True},
     LOOP,
+    LOOP | {"when": "item != 1"},
+    {"loop": [1]},
+    {"loop": []},
+    {"loop": "{{ [1, 2] if last is defined else [3] }}"},
 ]
 
 
@@ -83,6 +96,9 @@ class Generator:
         self.hosts = HOSTS[: self.dice.choice([1, 2])]
         self.is_free = self.dice.random() < 0.15
         self.count = 0
+        self.project: Project = {}
+        # as in a second run, or as in a first one
+        self.share_of_marks = self.dice.choice([0.3, 0.7])
 
     def mark(self) -> Entry:
         self.count += 1
@@ -93,11 +109,13 @@ class Generator:
             {"file": {"path": path, "state": "directory"}},
             {"lineinfile": {"path": f"{HOME}/log", "line": name + "-{{ item | d('') }}", "create": True}},
             {"copy": {"dest": path, "content": name}},
+            {"shell": f"echo {name}-{{{{ item | d('') }}}} >> {HOME}/log"},
         ]
-        return {"name": name} | self.dice.choices(actions, [4, 4, 4, 1])[0]
+        return {"name": name} | self.dice.choices(actions, [4, 4, 4, 1, 3])[0]
 
     def without_a_mark(self) -> Entry:
         actions: list[Entry] = [{"stat": {"path": HOME}}, {"debug": {"msg": "-"}}, {"assert": {"that": True}}]
+        actions += [{"file": {"path": HOME, "state": "directory"}}, {"file": {"path": f"{HOME}/missing", "state": "absent"}}]
         return self.dice.choice([*actions, {"set_fact": {"fact": f"f{self.count}"}}])
 
     def failing_action(self) -> Entry:
@@ -112,11 +130,14 @@ class Generator:
             {"copy": {"src": "missing", "dest": f"{HOME}/copy"}},
             {"template": {"src": "missing", "dest": f"{HOME}/template"}},
             {"include_vars": "missing.yml"},
+            {"shell": "exit {{ 1 if bad else 0 }}"},
+            {"shell": "exit {{ 1 if bad and item == 1 else 0 }}"} | LOOP,
+            {"stat": {"path": HOME, "checksum_algorithm": "{{ 'none' if bad and item == 2 else 'md5' }}"}} | LOOP,
         ]
         return self.dice.choice(actions)
 
     def task(self) -> Entry:
-        task = self.mark() if self.dice.random() < 0.7 else self.without_a_mark()
+        task = self.mark() if self.dice.random() < self.share_of_marks else self.without_a_mark()
         for keywords in self.dice.sample(HARMLESS_KEYWORDS, self.dice.choice([0, 0, 1, 2])):
             task |= keywords
         kind, is_alone = self.dice.random(), len(self.hosts) == 1
@@ -131,26 +152,58 @@ class Generator:
             task = self.without_a_mark() | {"changed_when": True, "when": "bad"} | self.dice.choice(MISSING_HANDLERS)
         return task
 
-    def entries(self, depth: int) -> list[Entry]:
-        def entry() -> Entry:
-            if depth > 1 or self.dice.random() > 0.12:
-                return self.task()
-            parts = ["block", *(part for part in ("rescue", "always") if self.dice.random() < 0.6)]
-            return {part: self.entries(depth + 1) for part in parts}
+    def crossing(self) -> list[Entry]:
+        """A command that writes a file somewhere else, and tasks whose effects depend on that file."""
+        self.count += 1
+        name = f"c{self.count}"
+        if self.dice.random() < 0.3:
+            path = f"{{{{ playbook_dir }}}}/{name}-{{{{ inventory_hostname }}}}"
+            readers: list[Entry] = [
+                {"copy": {"src": path, "dest": f"{HOME}/{name}"}},
+                self.mark() | {"when": f"(playbook_dir ~ '/{name}-' ~ inventory_hostname) is exists"},
+                self.mark() | {"when": f"query('fileglob', playbook_dir ~ '/{name}-' ~ inventory_hostname) | length > 0"},
+            ]
+            return [{"shell": f"echo {name} > {path}"}, self.dice.choice(readers)]
 
-        return [entry() for _ in range(self.dice.randint(1, 3) if depth else self.dice.randint(3, 6))]
+        write = {"shell": f"echo {name} > {OTHER_HOME}/{name}", "when": self.dice.choice(["bad", "not bad"]), "changed_when": False}
+        reads: list[list[Entry]] = [
+            [{"file": {"path": f"{HOME}/{name}", "state": "absent"}}],
+            [{"lineinfile": {"path": f"{HOME}/{name}", "line": name, "state": "absent"}} | LOOP],
+            [{"stat": {"path": f"{HOME}/{name}"}, "register": "seen"}, self.mark() | {"when": "seen.stat.exists"}],
+        ]
+        return [self.without_a_mark(), write, *self.dice.choice(reads)]
+
+    def include(self, depth: int) -> Entry:
+        tasks = self.entries(depth + 1)
+        name = f"tasks{len(self.project)}.yml"
+        self.project[name] = tasks
+        return {"include_tasks": name, "when": self.dice.choice([False, "bad", "not bad", True])}
+
+    def entries(self, depth: int) -> list[Entry]:
+        def some() -> list[Entry]:
+            kind = self.dice.random()
+            if depth > 1 or kind > 0.3:
+                return [self.task()]
+            if kind > 0.18:
+                return [self.task()] if self.is_free else self.crossing()
+            if kind > 0.12:
+                return [self.include(depth)]
+            parts = ["block", *(part for part in ("rescue", "always") if self.dice.random() < 0.6)]
+            return [{part: self.entries(depth + 1) for part in parts}]
+
+        return [entry for _ in range(self.dice.randint(1, 3) if depth else self.dice.randint(3, 6)) for entry in some()]
 
     def generate(self) -> Project:
         bad = self.dice.choice([self.hosts, [self.dice.choice(self.hosts)]])
         play: Entry = {"hosts": ",".join(self.hosts), "gather_facts": False, "vars": {"bad": f"{{{{ inventory_hostname in {bad} }}}}"}}
         if self.is_free:
             play["strategy"] = "free"
-        elif self.dice.random() < 0.1:
+        elif self.dice.random() < 0.2:
             play |= self.dice.choice([{"any_errors_fatal": True}, {"max_fail_percentage": 40}])
         # Nothing is sent ahead before the connection is open.
         play["tasks"] = [self.mark(), *self.entries(0), self.mark()]
         play["handlers"] = [self.mark() | {"name": "known"}, self.mark() | {"listen": "topic"}]
-        return {"play.yml": [play]}
+        return {"play.yml": [play], **self.project}
 
 
 def call_modules_in_place() -> None:
@@ -158,7 +211,7 @@ def call_modules_in_place() -> None:
     from ansible.module_utils.testing import patch_module_args
     from ansible.plugins.action import ActionBase
 
-    modules = {name: importlib.import_module(f"ansible.modules.{name}") for name in ("copy", "file", "lineinfile", "stat")}
+    modules = {name: importlib.import_module(f"ansible.modules.{name}") for name in ("command", "copy", "file", "lineinfile", "stat")}
 
     def execute(action: Any, module_name: str | None = None, module_args: Entry | None = None, **options: Any) -> Entry:
         module = modules[(module_name or action._task.action).split(".")[-1]]
@@ -228,7 +281,7 @@ def main() -> int:
             if not args.no_shrink:
                 project = shrink(ours, project)
                 lines = difference(ours, project)
-                print(files(project)["play.yml"], end="")
+                print(*(f"-- {path}\n{text}" for path, text in files(project).items()), sep="", end="")
             print(*lines, "", sep="\n", flush=True)
     print(f"{args.count} playbooks: {different} different")
     return int(different > 0)

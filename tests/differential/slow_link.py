@@ -4,10 +4,12 @@
 LINK_LOG    a file that gets a line for each round trip: a job that was sent while no other one was unanswered.
             It has a shared lock until the helper has exited.
 LINK_DELAY  the seconds that each result is on its way.
-LINK_HOLD   no result is delivered until this number of jobs has arrived. So a count does not depend on the machine's speed.
+LINK_HOLD   the expected number of jobs in each round trip, such as `1,12`. Their results are not delivered until all of them have
+            arrived. So a count does not depend on the machine's speed.
 """
 
 import fcntl
+import itertools
 import os
 import queue
 import subprocess
@@ -25,9 +27,10 @@ PATIENCE = 60
 log = open(os.environ["LINK_LOG"], "a", buffering=1)
 fcntl.flock(log, fcntl.LOCK_SH)
 helper = subprocess.Popen(sys.argv[sys.argv.index("sh") :], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-has_started, has_enough = threading.Event(), threading.Event()
+has_started, has_job = threading.Event(), threading.Condition()
+ends_of_trips = list(itertools.accumulate(int(jobs) for jobs in os.environ.get("LINK_HOLD", "0").split(",")))
 replies: queue.Queue[tuple[float, bytes]] = queue.Queue()
-answered = 0
+sent = answered = 0
 
 
 def frames(stream: IO[bytes]) -> Iterator[bytes]:
@@ -41,7 +44,7 @@ def write(stream: IO[bytes], data: bytes) -> None:
 
 
 def carry_requests() -> None:
-    sent = 0
+    global sent
     with open(0, "rb") as requests, helper.stdin:
         # the helper itself comes first, if the host does not have it
         while requests.peek() and not has_started.is_set():
@@ -50,10 +53,14 @@ def carry_requests() -> None:
             if frame[4] == JOB:
                 if sent == answered:
                     log.write("round trip\n")
-                sent += 1
-                if sent >= int(os.environ.get("LINK_HOLD", 0)):
-                    has_enough.set()
+                with has_job:
+                    sent += 1
+                    has_job.notify()
             write(helper.stdin, frame)
+
+
+def has_all_jobs_of_trip() -> bool:
+    return sent >= next((end for end in ends_of_trips if end > answered), 0)
 
 
 def read_replies() -> None:
@@ -71,8 +78,10 @@ threading.Thread(target=read_replies, daemon=True).start()
 try:
     for due, frame in iter(replies.get, (0, b"")):
         if frame[4] == RESULT:
-            has_enough.wait(PATIENCE)
-            has_enough.set()
+            with has_job:
+                if not has_job.wait_for(has_all_jobs_of_trip, PATIENCE):
+                    log.write("the expected jobs have not come\n")
+                    ends_of_trips.clear()
             time.sleep(max(0, due - time.monotonic()))
             answered += 1
         write(sys.stdout.buffer, frame)

@@ -6,7 +6,7 @@
 use super::session::SessionSetup;
 use super::{Replies, Spools};
 use quorate_module::{ContentProvider, Failure};
-use quorate_protocol::{CHUNK, Job, Reply};
+use quorate_protocol::{CHUNK, Job, NOT_RUN, Reply};
 use quorate_system::process::{Cancel, errno};
 use quorate_value::{Dict, Value, dict};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
@@ -218,10 +218,10 @@ impl Shared {
 
     fn finish(self: &Arc<Self>, id: u64, result: Dict) {
         let bad = |key: &str| result.get(key).is_some_and(Value::is_truthy);
-        let success = !bad("failed") && !bad("_skipped_after");
+        let success = !bad("failed") && !bad(NOT_RUN);
 
         // Before the result, so that the controller knows it when it chooses the helper for the next task.
-        let is_outdated = !bad("_skipped_after") && self.has_session_changed();
+        let is_outdated = !bad(NOT_RUN) && self.has_session_changed();
         if is_outdated {
             self.replies.send(&Reply::SessionOutdated);
         }
@@ -263,14 +263,15 @@ fn must_end(job: &Job) -> bool {
     let spec = module.spec();
 
     // The next run continues from wherever a module for etcd has stopped, and must not find it still at work on a member.
-    !job.check && spec.collection != "quorate.etcd" && !STOPPED_AT_ONCE.contains(&spec.name)
+    let may_change = !job.check && !job.is_tentative;
+    may_change && spec.collection != "quorate.etcd" && !STOPPED_AT_ONCE.contains(&spec.name)
 }
 
 fn skipped_after(before: u64) -> Dict {
     dict! {
         "changed" => false,
         "skipped" => true,
-        "_skipped_after" => before,
+        NOT_RUN => before,
         "skip_reason" => "an earlier task on this host failed",
     }
 }

@@ -89,7 +89,7 @@ fn waiting_jobs_can_be_withdrawn() {
     helper.send(&Request::Withdraw { id: 2 });
     for (expected, before) in [(2, 1), (3, 2)] {
         let (id, result) = helper.next_result();
-        assert_eq!((id, result.get("_skipped_after")), (expected, Some(&Value::Int(before))));
+        assert_eq!((id, result.get(quorate_protocol::NOT_RUN)), (expected, Some(&Value::Int(before))));
     }
     // a job that has begun continues
     helper.send(&Request::Withdraw { id: 1 });

@@ -5,8 +5,9 @@
 //! Cases with `root` run only as root. Values that depend on time, file system or user are removed or replaced before
 //! the comparison.
 
-use super::{check, run};
+use super::{check, job, run};
 use quorate_module::regex::{Regex, RegexFlags};
+use quorate_protocol::{Job, NOT_RUN};
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -49,6 +50,17 @@ struct Environment {
 }
 
 impl Environment {
+    fn new(directory: &Path) -> Self {
+        let (uid, gid) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+        Environment {
+            root: std::fs::canonicalize(directory).unwrap().join("d").to_string_lossy().into_owned(),
+            uid,
+            gid,
+            user: quorate_module::files::user_name(uid),
+            group: quorate_module::files::group_name(gid),
+        }
+    }
+
     fn clean(&self, value: &Value) -> Value {
         match value {
             Value::Dict(entries) => self.clean_dict(entries),
@@ -170,16 +182,8 @@ fn prepare(root: &str, setup: &str) {
 #[test]
 fn results_and_files_are_the_same_as_with_ansible_core() {
     let directory = tempfile::tempdir().unwrap();
-    let root = std::fs::canonicalize(directory.path()).unwrap().join("d").to_string_lossy().into_owned();
-    let uid = rustix::process::geteuid().as_raw();
-    let gid = rustix::process::getegid().as_raw();
-    let environment = Environment {
-        root: root.clone(),
-        uid,
-        gid,
-        user: quorate_module::files::user_name(uid),
-        group: quorate_module::files::group_name(gid),
-    };
+    let environment = Environment::new(directory.path());
+    let root = &environment.root;
     let (mut cases, mut wrong) = (0, Vec::new());
     for line in include_str!("recorded.jsonl").lines() {
         let case = from_json_str(line).unwrap();
@@ -187,10 +191,10 @@ fn results_and_files_are_the_same_as_with_ansible_core() {
             continue;
         }
         let text = |key: &str| case.get(key).and_then(Value::as_str).unwrap().to_owned();
-        let args = from_json_str(&to_json(case.get("args").unwrap()).replace("@@", &root)).unwrap();
+        let args = from_json_str(&to_json(case.get("args").unwrap()).replace("@@", root)).unwrap();
         let args = args.as_dict().unwrap();
         let expected = case.get("results").and_then(Value::as_list).unwrap();
-        prepare(&root, &text("setup").replace("@@", &root));
+        prepare(root, &text("setup").replace("@@", root));
         let checked = case.get("check") == Some(&Value::Bool(true));
         for (number, expected) in expected.iter().enumerate() {
             let mut result = if checked {
@@ -230,4 +234,53 @@ fn results_and_files_are_the_same_as_with_ansible_core() {
         cases += 1;
     }
     assert!(wrong.is_empty(), "{} of {cases} differ:\n{}", wrong.len(), wrong.join("\n"));
+}
+
+/// Tasks for which check mode reports no change, although a real run has an effect or another result.
+const UNLIKE_CHECK_MODE: &str = r#"
+{"setup": "", "module": "blockinfile", "args": {"path": "@@/new/f", "state": "absent", "create": true}}
+{"setup": "", "module": "ini_file", "args": {"path": "@@/new/f", "section": "a", "state": "absent"}}
+{"setup": "printf '[a]\\nb = c\\n' >f", "module": "ini_file", "args": {"path": "@@/f", "section": "a", "option": "b", "value": "c", "mode": "0600"}}
+{"setup": "", "module": "lineinfile", "args": {"path": "@@/f", "regexp": "a", "line": "b", "backrefs": true, "create": true, "mode": "0600"}}
+{"setup": "touch f; chown 54321 f", "root": true, "module": "file", "args": {"path": "@@/f", "owner": "54321"}}
+"#;
+
+/// A tentative job changes nothing. If it has a result, the real job has the same one, and changes nothing either.
+#[test]
+fn a_tentative_job_has_the_result_of_a_real_one_or_none() {
+    let directory = tempfile::tempdir().unwrap();
+    let environment = Environment::new(directory.path());
+    let root = &environment.root;
+    let (mut answered, mut not_run) = (0, 0);
+    for line in include_str!("recorded.jsonl").lines().chain(UNLIKE_CHECK_MODE.trim().lines()) {
+        let case = from_json_str(&line.replace("@@", root)).unwrap();
+        let text = |key: &str| case.get(key).and_then(Value::as_str).unwrap();
+        let args = case.get("args").and_then(Value::as_dict).unwrap().clone();
+        let real = Job { module: text("module").into(), args, diff: true, ..Job::default() };
+        if !quorate_module::can_be_tentative(&real) || (case.get("root").is_some() && environment.uid != 0) {
+            continue;
+        }
+
+        prepare(root, text("setup"));
+        for _ in 0..2 {
+            let before = environment.read_tree();
+            let tentative = job(Job { is_tentative: true, ..real.clone() });
+            assert_eq!(environment.read_tree(), before, "{line}");
+            let result = job(real.clone());
+            if tentative.contains_key(NOT_RUN) {
+                not_run += 1;
+                continue;
+            }
+            answered += 1;
+            assert_eq!(tentative.get("warnings"), result.get("warnings"), "{line}");
+            assert_eq!(environment.clean_dict(&tentative), environment.clean_dict(&result), "{line}");
+            assert_eq!(environment.read_tree(), before, "{line}");
+        }
+    }
+    assert!(answered > 300 && not_run > 300, "{answered} answered, {not_run} did not run");
+
+    let file = directory.path().join("made").display().to_string();
+    let args = quorate_value::dict! {"argv" => Value::list([Value::from("touch"), Value::from(&file)])};
+    let command = job(Job { module: "command".into(), args, is_tentative: true, ..Job::default() });
+    assert!(command.contains_key(NOT_RUN) && !Path::new(&file).exists(), "{command:?}");
 }

@@ -5,7 +5,7 @@
 //! Not here: scheduling (`schedule`), running a task (`task`), applying its result (`results`).
 
 use super::Run;
-use super::ahead::{self, JobSentSignal, LastJob, PipelinedTask};
+use super::ahead::{self, Ahead, Allowed, JobSentSignal, LastJob, PipelinedTask, Window};
 use super::debugger::{self, DebuggerChoice};
 use super::includes::{self, IncludeRequest};
 use super::notify::HandlerIndex;
@@ -21,7 +21,7 @@ use quorate_playbook::program::{Slot, Step, StepId};
 use quorate_playbook::settings::release::Change;
 use quorate_report::{Counts, Event, Status};
 use quorate_value::{Dict, Span, Str, Value, dict, str_of};
-use quorate_vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, render};
+use quorate_vars::{BatchProgress, PlayVars, Position, SharedVars, TaskScope, TaskView, Unknown, render};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -32,8 +32,12 @@ use tokio::sync::{mpsc, oneshot};
 /// Messages of running tasks.
 enum Message {
     Event(StepId, Event),
-    /// A task has sent its job; the next one may be sent.
-    Sent(usize, Arc<Step>, JobSentSignal),
+    /// The task with this number has sent its jobs; the next one may be sent.
+    Sent(usize, u64, JobSentSignal),
+    /// A task that was sent ahead has its turn, and has to be evaluated again.
+    Deferred(usize, Arc<Step>),
+    /// A task may have changed something. Its result follows.
+    Changed(usize),
     Done(usize, Arc<Step>, Box<TaskResult>),
     /// A task does not begin, because the run was interrupted.
     NotBegun(usize, Arc<Step>),
@@ -57,11 +61,17 @@ fn spawn(sender: Sender, task: impl Future<Output = ()> + Send + 'static) {
     });
 }
 
-/// A task that was sent ahead.
-struct Waiting {
+/// A task that runs, or that was sent ahead.
+struct Launched {
     step: Arc<Step>,
-    /// Signals that the task's turn has come. If it is dropped, the task is cancelled.
-    turn: oneshot::Sender<()>,
+    /// Tells it from an earlier evaluation of the same step, whose messages may still arrive.
+    number: u64,
+    /// Until its turn has come: signals that. If it is dropped, the task is discarded.
+    turn: Option<oneshot::Sender<()>>,
+    /// Its key in the journal, if there is a journal.
+    key: Option<quorate_journal::ResultKey>,
+    /// What later tasks must not read yet; known when it has sent its jobs.
+    unknown: Unknown,
 }
 
 /// The task that a host runs, for the journal.
@@ -76,8 +86,10 @@ struct RunningTask {
 #[derive(Default)]
 struct Host {
     running: Option<RunningTask>,
-    /// Tasks that were sent ahead of their turn.
-    ahead: VecDeque<Waiting>,
+    /// The task that runs, if any, and those that were sent ahead of their turn.
+    tasks: VecDeque<Launched>,
+    /// The number of the last task that was launched.
+    launches: u64,
     /// The last job in the host's queue; the next one runs after it.
     last_job: Option<LastJob>,
     parked: Option<oneshot::Sender<()>>,
@@ -285,9 +297,9 @@ impl Runner {
                     self.launch_current(batch, host, &step, at, sender);
                 }
             }
-            Action::StartAhead { host, step, at, current } => {
-                tracing::debug!(host = %batch.names[host], at, task = step.title(), "the task is sent ahead");
-                self.launch_ahead(batch, host, &step, at, &current, sender);
+            Action::StartAhead { host, step, at, allowed } => {
+                tracing::debug!(host = %batch.names[host], at, task = step.title(), ?allowed, "the task is sent ahead");
+                self.launch_ahead(batch, host, &step, at, allowed, sender);
             }
             Action::BeginTurn { host, step, at } => {
                 self.replay_recorded(batch, host, &step, false, sender);
@@ -295,11 +307,14 @@ impl Runner {
                     self.announce(batch, &step, host);
                 }
                 self.begin(batch, host, &step, at);
-                if let Some(waiting) = batch.hosts[host].ahead.pop_front() {
-                    waiting.turn.send(()).ok();
+                if let Some(turn) = batch.hosts[host].tasks.front_mut().and_then(|task| task.turn.take()) {
+                    turn.send(()).ok();
                 }
             }
-            Action::Withdraw { host } => batch.hosts[host].ahead.clear(),
+            Action::Withdraw { host, kept } => {
+                let tasks = &mut batch.hosts[host].tasks;
+                tasks.truncate(kept + usize::from(tasks.front().is_some_and(|task| task.turn.is_none())));
+            }
             Action::Reached(lowest) => {
                 tracing::trace!(at = lowest, "all hosts have reached this task");
                 batch.progress.reach(lowest);
@@ -356,18 +371,28 @@ impl Runner {
                 self.emit(batch, step, event);
                 Ok(())
             }
-            Message::Sent(host, step, commit) => {
-                if !commit.allows_next || self.run.is_interrupted() {
-                    return Ok(());
-                }
-                batch.hosts[host].last_job = commit.last_job;
-                self.step(batch, Input::Sent { host, step }, sender)
+            Message::Sent(host, number, JobSentSignal { last_job, sent }) => {
+                let last = batch.hosts[host].tasks.back_mut().filter(|task| task.number == number);
+                let Some(task) = last else { return Ok(()) };
+                task.unknown = ahead::unknown_after(&task.step, sent.jobs == 0);
+                let step = task.step.clone();
+                batch.hosts[host].last_job = last_job;
+                self.step(batch, Input::Sent { host, step, sent }, sender)
             }
-            Message::NotBegun(host, step) => {
+            Message::Deferred(host, step) if !self.run.is_interrupted() => {
+                tracing::debug!(host = %batch.names[host], task = step.title(), "the task is evaluated again");
+                self.step(batch, Input::Deferred { host }, sender)?;
+                batch.hosts[host].tasks.pop_front();
+                self.launch_current(batch, host, &step, batch.schedule.position_of(host), sender);
+                Ok(())
+            }
+            Message::NotBegun(host, step) | Message::Deferred(host, step) => {
                 let name = batch.names[host].clone();
                 self.end(step.id, &name);
+                batch.hosts[host].tasks.pop_front();
                 self.step(batch, Input::NotBegun { host, step: step.id }, sender)
             }
+            Message::Changed(host) => self.step(batch, Input::Changed { host }, sender),
             Message::Parked(host, resume) => {
                 batch.hosts[host].parked = Some(resume);
                 self.step(batch, Input::Parked { host }, sender)
@@ -392,6 +417,7 @@ impl Runner {
     ) -> Result<(), Diag> {
         let name = batch.names[host].clone();
         self.end(step.id, &name);
+        batch.hosts[host].tasks.pop_front();
         let replayed = batch.hosts[host].running.as_ref().is_some_and(|task| task.replayed);
         let mut shown = replayed;
         if !replayed {
@@ -579,17 +605,9 @@ impl Runner {
     }
 
     /// Runs a task whose turn has come.
-    fn launch_current(&self, batch: &Batch, host: usize, step: &Arc<Step>, at: usize, sender: &Sender) {
-        let key = batch.hosts[host].running.as_ref().map(|task| Arc::from(task.key.to_string()));
-        let position = batch.position(at);
-        let pipelined = PipelinedTask::current(
-            position,
-            park_callback(host, sender),
-            commit_callback(host, step, sender),
-        )
-        .with_journal_key(key);
-        let pipelined = if self.pipelines() { pipelined } else { pipelined.without_pipelining() };
-        self.launch(batch, host, step, pipelined, sender);
+    fn launch_current(&self, batch: &mut Batch, host: usize, step: &Arc<Step>, at: usize, sender: &Sender) {
+        let key = batch.hosts[host].running.as_ref().map(|task| task.key.clone());
+        self.launch(batch, host, step, at, key, None, sender);
     }
 
     /// Sends a task ahead of its turn, after others that have not ended yet.
@@ -599,21 +617,16 @@ impl Runner {
         host: usize,
         step: &Arc<Step>,
         at: usize,
-        current: &Arc<Step>,
+        allowed: Allowed,
         sender: &Sender,
     ) {
-        let in_front =
-            std::iter::once(current).chain(batch.hosts[host].ahead.iter().map(|waiting| &waiting.step));
-        let unknown: Vec<String> = in_front.flat_map(|step| ahead::variables_set_by(step)).collect();
+        let key = self.key_ahead(batch, host, step);
+        let state = &mut batch.hosts[host];
+        let unknown = state.tasks.iter().fold(Unknown::default(), |all, task| all.and(&task.unknown));
+        let after = JobSentSignal { last_job: state.last_job.take(), ..JobSentSignal::default() };
         let (turn, turn_begins) = oneshot::channel();
-        let last_job = batch.hosts[host].last_job.take();
-        let key = self.key_ahead(batch, host, step).map(|key| Arc::from(key.to_string()));
-        let (position, park) = (batch.position(at), park_callback(host, sender));
-        let commit = commit_callback(host, step, sender);
-        let pipelined = PipelinedTask::ahead(unknown, position, park, last_job, turn_begins, commit)
-            .with_journal_key(key);
-        self.launch(batch, host, step, pipelined, sender);
-        batch.hosts[host].ahead.push_back(Waiting { step: step.clone(), turn });
+        let ahead = Ahead { after, allowed, unknown, turn: turn_begins };
+        self.launch(batch, host, step, at, key, Some((turn, ahead)), sender);
     }
 
     /// The journal key of a task whose turn has not come. `None` if there is no journal.
@@ -621,27 +634,40 @@ impl Runner {
         self.run.journal.get()?;
         let name = &batch.names[host];
         let (place, handler) = (quorate_journal::place(step), step.context.handlers);
-        let same = |waiting: &&Waiting| {
-            quorate_journal::place(&waiting.step) == place && waiting.step.context.handlers == handler
-        };
-        let before = batch.hosts[host].ahead.iter().filter(same).count() as u32;
+        let waiting = batch.hosts[host].tasks.iter().filter(|task| task.turn.is_some());
+        let keys = waiting.filter_map(|task| task.key.as_ref());
+        let before = keys.filter(|key| key.place == place && key.handler == handler).count() as u32;
         let occurrences = self.occurrences.get(&(name.clone(), place.clone(), handler)).copied();
         let nth = occurrences.unwrap_or(0) + before;
         Some(quorate_journal::ResultKey { play: self.number, host: name.to_string(), place, handler, nth })
     }
 
+    #[expect(clippy::too_many_arguments, reason = "it is the common end of both ways to launch a task")]
     fn launch(
         &self,
-        batch: &Batch,
+        batch: &mut Batch,
         host: usize,
         step: &Arc<Step>,
-        mut pipelined: PipelinedTask,
+        at: usize,
+        key: Option<quorate_journal::ResultKey>,
+        ahead: Option<(oneshot::Sender<()>, Ahead)>,
         sender: &Sender,
     ) {
+        let (turn, ahead) = ahead.unzip();
+        let state = &mut batch.hosts[host];
+        state.launches += 1;
+        let number = state.launches;
+        let unknown = Unknown::default();
+        state.tasks.push_back(Launched { step: step.clone(), number, turn, key: key.clone(), unknown });
+
+        let (position, park) = (batch.position(at), park_callback(host, sender));
+        let dry_run = PipelinedTask::new(position.clone(), park.clone(), None, |_| ());
+        let pipelined = PipelinedTask::new(position, park, ahead, commit_callback(host, number, sender))
+            .with_journal_key(key.as_ref().map(|key| Arc::from(key.to_string())))
+            .with_window(self.pipelines().then(|| Window::for_hosts(batch.names.len())));
+
         let name = batch.names[host].clone();
         let rescuing = batch.schedule.rescuing(host).cloned();
-        let key = batch.hosts[host].running.as_ref().map(|task| task.key.clone());
-        let journal_key = pipelined.journal_key();
         let (run, play, step, sender) = (self.run.clone(), batch.vars.clone(), step.clone(), sender.clone());
         spawn(sender.clone(), async move {
             let events = {
@@ -650,33 +676,26 @@ impl Runner {
                     sender.send(Message::Event(step, event)).ok();
                 }
             };
-            let park = park_callback(host, &sender);
-            let position = pipelined.view().position();
-            let dry_run = PipelinedTask::current(position.clone(), park.clone(), |_| ()).without_pipelining();
             let violation =
                 check_against_plan(&run, &play, &name, &step, rescuing.as_ref(), key, &dry_run).await;
             if let Some(violation) = violation {
                 sender.send(Message::Done(host, step, Box::new(violation))).ok();
                 return;
             }
-            let mut done =
-                task::run(&run, &play, &name, &step, rescuing.clone(), &events, Some(&pipelined)).await;
+            let done = task::run(&run, &play, &name, &step, rescuing, &events, Some(&pipelined)).await;
             if pipelined.is_dropped() {
                 return;
             }
             if pipelined.is_deferred() {
-                if run.is_interrupted() {
-                    sender.send(Message::NotBegun(host, step)).ok();
-                    return;
-                }
-                let again = PipelinedTask::current(position, park, commit_callback(host, &step, &sender))
-                    .with_journal_key(journal_key);
-                done = task::run(&run, &play, &name, &step, rescuing, &events, Some(&again)).await;
-                pipelined = again;
+                sender.send(Message::Deferred(host, step)).ok();
+                return;
             }
             if pipelined.is_withdrawn() {
                 sender.send(Message::NotBegun(host, step)).ok();
                 return;
+            }
+            if pipelined.may_have_changed() {
+                sender.send(Message::Changed(host)).ok();
             }
             if pipelined.view().reads_world() {
                 sender.send(Message::ReadsWorld(step.id)).ok();
@@ -1140,14 +1159,10 @@ async fn check_against_plan(
 }
 
 /// Returns a callback that reports to the scheduler that a task has sent its job.
-fn commit_callback(
-    host: usize,
-    step: &Arc<Step>,
-    sender: &Sender,
-) -> impl FnOnce(JobSentSignal) + Send + 'static {
-    let (step, sender) = (step.clone(), sender.clone());
-    move |commit| {
-        sender.send(Message::Sent(host, step, commit)).ok();
+fn commit_callback(host: usize, number: u64, sender: &Sender) -> impl FnOnce(JobSentSignal) + Send + 'static {
+    let sender = sender.clone();
+    move |signal| {
+        sender.send(Message::Sent(host, number, signal)).ok();
     }
 }
 

@@ -374,13 +374,12 @@ impl Runner {
 
     /// Whether tasks may be sent ahead of their turn.
     pub(super) fn pipelines(&self) -> bool {
-        // resumed runs, saved plans and forecasts need each result before the next task begins; so does verbose output,
-        // to keep its lines in order
+        // resumed runs and saved plans need each result before the next task begins; so does verbose output, to keep its
+        // lines in order
         quorate_playbook::environment("QUORATE_BATCH").as_deref() != Some("off")
             && !self.asks
             && self.run.resume.get().is_none()
             && self.run.saved_plan.get().is_none()
-            && self.run.forecast.get().is_none()
             && self.run.shared.options.verbosity < 3
             && self.run.shared.settings.number("TASK_TIMEOUT").is_none_or(|seconds| seconds == 0)
     }

@@ -35,6 +35,9 @@ impl RunSummary {
         if variable("quorate_summary").and_then(|wanted| wanted.to_bool_loose()) != Some(true) {
             return;
         }
+        if scope.view.as_ref().is_some_and(|view| view.before_turn()) {
+            return;
+        }
         let mut messages = self.messages.lock().unwrap_or_else(PoisonError::into_inner);
         let lines = match message {
             Value::List(lines) => lines.iter().map(str_of).collect(),

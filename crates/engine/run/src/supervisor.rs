@@ -26,7 +26,7 @@ pub trait Supervisor: Send + Sync {
     ) -> BoxFuture<'a, Result<Vec<Arc<str>>, Diag>>;
 
     /// Whether a task may need a permit. This makes no connections.
-    fn is_interested(&self, call: &ActionCall<'_>) -> bool;
+    fn interest(&self, call: &ActionCall<'_>) -> Interest;
 
     /// Waits until a task may run. Most tasks need no permit.
     fn permit<'a>(
@@ -45,6 +45,17 @@ pub trait Supervisor: Send + Sync {
 
     /// A task has changed something, or has failed and may have. In check mode, it only would.
     fn note_change(&self, is_certain: bool, is_check: bool);
+}
+
+/// When the supervisor has to be asked about a task, at the task's turn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Interest {
+    /// Never: it permits the task whatever the state of the hosts is.
+    None,
+    /// Unless the task turns out to change nothing.
+    InChanges,
+    /// In any case.
+    Always,
 }
 
 /// The permission for one task.

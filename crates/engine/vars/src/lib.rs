@@ -42,7 +42,7 @@ pub use source_plugins::PythonSources;
 pub use sources::{check_safeguard, contains_etcd_cluster, find_vars_file, unreadable, whole_file};
 pub use stacked::StackedVars;
 pub use store::{CommandLine, HostVars, InventoryAddition, RunOptions, SharedVars, VarsSnapshot};
-pub use view::{BatchProgress, Position, TaskView};
+pub use view::{BatchProgress, Position, TaskView, Unknown};
 
 /// The default for `--forks`: how many hosts run tasks at the same time.
 pub const WIDE: usize = 500;

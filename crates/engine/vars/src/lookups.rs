@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 
 /// Runs a lookup. `None` if there is no lookup with this name.
 pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
+    scope.before_files();
     if scope.shared.plugins.own.file("lookup", &call.name).is_some() {
         return in_python(scope, call, caller);
     }

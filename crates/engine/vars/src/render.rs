@@ -193,6 +193,7 @@ impl Surroundings for Controller<'_> {
     }
 
     fn files(&self) -> Option<&dyn FileAccess> {
+        self.scope.before_files();
         Some(&Disk)
     }
 
@@ -649,6 +650,7 @@ fn search_file(
     name: &str,
     looks_above: bool,
 ) -> std::result::Result<PathBuf, Vec<PathBuf>> {
+    scope.before_files();
     let name = match name.strip_prefix("~/") {
         Some(rest) => quorate_playbook::home().join(rest),
         None => PathBuf::from(name),

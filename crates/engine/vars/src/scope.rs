@@ -412,6 +412,11 @@ impl TaskScope {
         self.with_layers(|layers| layers.lookup(name, self.shared.settings.merges))
     }
 
+    /// Called before a file of the controller is read.
+    pub(super) fn before_files(&self) {
+        self.view.iter().for_each(|view| view.before_files());
+    }
+
     fn hides(&self, name: &str) -> bool {
         self.view.as_ref().is_some_and(|view| view.hides(name))
     }

@@ -2,7 +2,7 @@
 //!
 //! Hosts run at different speeds, so other hosts may be at earlier or later tasks. Three kinds of state need care:
 //!
-//! - **Variables of the task's own host** that earlier tasks will set: they are unknown until the task's turn has come.
+//! - **What earlier tasks of its own host will change** ([`Unknown`]): it is hidden until the task's turn has come.
 //! - **Other hosts**: their variables, and which hosts are left in the play. A read waits until every host has ended
 //!   the earlier tasks, and then gets the values as of the task's position (`HostVars::at`), not later ones.
 //! - **The world**: everything else that lookups read, for example by running a program. They wait like reads of other
@@ -41,11 +41,29 @@ pub struct Position {
     pub progress: Arc<BatchProgress>,
 }
 
+/// What tasks that have not ended yet may still change.
+#[derive(Debug, Clone, Default)]
+pub struct Unknown {
+    /// Variables of their host.
+    pub variables: Vec<String>,
+    /// Whether they may write files of the controller, as a command can over the network.
+    pub files: bool,
+}
+
+impl Unknown {
+    /// Adds what further tasks may change.
+    #[must_use]
+    pub fn and(mut self, other: &Unknown) -> Self {
+        self.variables.extend_from_slice(&other.variables);
+        self.files |= other.files;
+        self
+    }
+}
+
 /// Decides what a task may read now, and records reads that came too early.
 #[derive(Debug)]
 pub struct TaskView {
-    /// Variables of the host that earlier tasks will set.
-    unknown: Vec<String>,
+    unknown: Unknown,
     /// Whether all earlier tasks of the host have ended.
     own_turn: AtomicBool,
     /// Whether state was read that is certain only at the task's own turn.
@@ -62,7 +80,7 @@ impl TaskView {
     /// The view of a task whose turn has come.
     pub fn current(position: Option<Position>) -> Self {
         TaskView {
-            unknown: Vec::new(),
+            unknown: Unknown::default(),
             own_turn: AtomicBool::new(true),
             too_early: AtomicBool::new(false),
             needs_others: AtomicBool::new(false),
@@ -71,8 +89,8 @@ impl TaskView {
         }
     }
 
-    /// The view of a task that is evaluated while earlier tasks still run. These will set the variables `unknown`.
-    pub fn ahead(unknown: Vec<String>, position: Option<Position>) -> Self {
+    /// The view of a task that is evaluated while earlier tasks still run.
+    pub fn ahead(unknown: Unknown, position: Option<Position>) -> Self {
         TaskView { unknown, own_turn: AtomicBool::new(false), ..TaskView::current(position) }
     }
 
@@ -82,6 +100,11 @@ impl TaskView {
     pub fn within(mut self, task: &TaskView) -> Self {
         self.reads_world = task.reads_world.clone();
         self
+    }
+
+    /// What earlier tasks may still change.
+    pub fn unknown(&self) -> Unknown {
+        if self.is_own_turn() { Unknown::default() } else { self.unknown.clone() }
     }
 
     /// The position whose variables are read. `None`: the newest ones.
@@ -155,6 +178,13 @@ impl TaskView {
         self.before_others()
     }
 
+    /// Called before a file of the controller is read. Records the read if it is too early.
+    pub fn before_files(&self) {
+        if self.unknown.files {
+            self.before_turn();
+        }
+    }
+
     /// Whether it is too early to read this variable.
     pub fn hides(&self, name: &str) -> bool {
         let of_others = matches!(name, "hostvars" | "play_hosts")
@@ -164,7 +194,7 @@ impl TaskView {
             return self.before_others();
         }
         // `vars` contains all variables
-        (name == "vars" || self.unknown.iter().any(|unknown| unknown == name)) && self.before_turn()
+        (name == "vars" || self.unknown.variables.iter().any(|unknown| unknown == name)) && self.before_turn()
     }
 }
 
@@ -192,7 +222,8 @@ mod tests {
     #[test]
     fn own_variables_wait_for_earlier_tasks() {
         let progress = Arc::new(BatchProgress::default());
-        let view = TaskView::ahead(vec!["seen".into()], Some(Position { at: 0, progress }));
+        let unknown = Unknown { variables: vec!["seen".into()], files: false };
+        let view = TaskView::ahead(unknown, Some(Position { at: 0, progress }));
         assert!(!view.hides("other") && !view.was_too_early());
         assert!(view.hides("seen") && view.was_too_early());
         view.begin_turn();

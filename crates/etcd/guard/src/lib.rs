@@ -20,6 +20,7 @@ mod files;
 mod group;
 pub mod host;
 mod identity;
+mod interest;
 mod last_copy;
 pub mod lease;
 pub mod notes;
@@ -40,6 +41,7 @@ pub mod watch;
 mod words;
 
 pub use change::PermittedChange;
+pub use interest::interest;
 pub use question::Intent;
 use quorate_cluster::{
     Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, MemberCondition, Observation, SeenMember,
@@ -150,13 +152,6 @@ impl Guard {
     /// Whether any step was refused.
     pub fn refused(&self) -> bool {
         self.memory.has_refused()
-    }
-
-    /// Whether a task can concern the guard at all. This makes no connections.
-    pub fn is_interested(call: &ActionCall<'_>) -> bool {
-        !recognise::detected(call).is_empty()
-            || !database::actions(call).is_empty()
-            || spared::deleted_file(&call.module, &call.args).is_some()
     }
 
     /// Checks whether the step may run now. Waits for the lock of the cluster, and for temporary reasons to end.

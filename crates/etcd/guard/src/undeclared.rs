@@ -192,7 +192,7 @@ pub(crate) fn may_stop_etcd(action: &DetectedAction) -> bool {
 }
 
 /// Whether nothing but a path that does not name etcd speaks for a member. Most such tasks are on hosts without one.
-fn is_about_any_path(action: &DetectedAction) -> bool {
+pub(crate) fn is_about_any_path(action: &DetectedAction) -> bool {
     matches!(&action.subject, Subject::Path(path) if !path.contains("etcd"))
 }
 

@@ -14,7 +14,7 @@ use quorate_playbook::program::{Step, StepId};
 use quorate_report::Event;
 use quorate_run::Run;
 use quorate_run::actions::{ActionCall, ActionResult};
-use quorate_run::supervisor::{Permit, Supervisor};
+use quorate_run::supervisor::{Interest, Permit, Supervisor};
 use quorate_run::task::TaskFailure;
 use quorate_vars::{PlayVars, SharedVars};
 use std::sync::{Arc, OnceLock};
@@ -92,8 +92,8 @@ impl Supervisor for Etcd {
         })
     }
 
-    fn is_interested(&self, call: &ActionCall<'_>) -> bool {
-        Guard::is_interested(call)
+    fn interest(&self, call: &ActionCall<'_>) -> Interest {
+        quorate_guard::interest(call)
     }
 
     fn permit<'a>(

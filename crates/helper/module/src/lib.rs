@@ -27,7 +27,7 @@ pub use outcome::{Diff, Failure, Outcome, add_lines};
 
 use crate::args::{Args, CheckedOn};
 use crate::spec::{CheckSupport, Spec};
-use quorate_protocol::{Hash, Job};
+use quorate_protocol::{Hash, Job, NOT_RUN};
 use quorate_system::folder;
 use quorate_system::process::{Cancel, Command, CommandFailure, Output};
 use quorate_value::{Dict, Str, Value, dict};
@@ -59,6 +59,8 @@ const LARGEST_DIFF: u64 = 104_448;
 pub struct Ctx {
     /// Check mode: the module must not change anything.
     pub check: bool,
+    /// Whether check mode stands in for a real run, and has to give its result ([`Job::is_tentative`]).
+    pub is_tentative: bool,
     /// Diff mode: the result should contain differences.
     pub diff: bool,
     /// The largest file that is shown in a difference, in bytes.
@@ -237,6 +239,12 @@ impl Ctx {
         quorate_system::process::which(name, &self.environment)
     }
 
+    /// Ends a tentative job, which the controller then sends again. Called where a real run does something that check
+    /// mode does not report as a change, and before slow work that predicts a change.
+    pub fn end_if_tentative(&self) -> Result<(), Failure> {
+        if self.is_tentative { Err(Failure::new("this needs a real run")) } else { Ok(()) }
+    }
+
     /// Returns a failure if the job was cancelled. Long loops call this regularly.
     pub fn check_cancelled(&self) -> Result<(), Failure> {
         if self.cancel.is_cancelled() { Err(Failure::new("cancelled")) } else { Ok(()) }
@@ -275,7 +283,35 @@ pub fn run_local(job: &Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel)
 }
 
 /// Runs a job and returns its result. Stores the result on the host if [`Job::keep`] is set.
-pub fn run(mut job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Result<Dict, Panicked> {
+pub fn run(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Result<Dict, Panicked> {
+    if !job.is_tentative {
+        return run_and_store(job, provider, cancel);
+    }
+    let not_run = || dict! {NOT_RUN => true};
+    if !can_be_tentative(&job) {
+        return Ok(not_run());
+    }
+
+    // the controller may discard the result, so a resumed run must not find it
+    let result = run_and_store(Job { check: true, keep: None, ..job }, provider, cancel)?;
+    Ok(if is_unchanged(&result) { result } else { not_run() })
+}
+
+/// Whether the job's module can find out that it has nothing to do, without changing anything.
+pub fn can_be_tentative(job: &Job) -> bool {
+    catalogue::find(&job.module).is_some_and(|module| module.spec().check == CheckSupport::Exact)
+}
+
+/// Whether a module has succeeded without a change.
+pub fn is_unchanged(result: &Dict) -> bool {
+    !["changed", "failed"].iter().any(|key| result.get(key).is_some_and(Value::is_truthy))
+}
+
+fn run_and_store(
+    mut job: Job,
+    provider: Arc<dyn ContentProvider>,
+    cancel: &Cancel,
+) -> Result<Dict, Panicked> {
     let module = job.module.clone();
     let keep = job.keep.take();
     if let Some(keep) = &keep {
@@ -383,6 +419,7 @@ fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dic
         let _turn = module.edits_a_file().then(|| EDITING.lock().unwrap_or_else(PoisonError::into_inner));
         let ctx = Ctx {
             check: job.check,
+            is_tentative: job.is_tentative,
             diff: job.diff,
             no_log: job.no_log,
             largest_diff: job.largest_diff.unwrap_or(LARGEST_DIFF),

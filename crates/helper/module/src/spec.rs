@@ -340,6 +340,9 @@ impl ParamRules {
 /// How well a module supports check mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CheckSupport {
+    /// As `Full`. Also, if check mode finds nothing to change, a real run has no effect at all, and exactly the same
+    /// result; each exception calls `Ctx::end_if_tentative`. Only such a module can run a tentative job.
+    Exact,
     /// The result in check mode is the same as in a real run.
     Full,
     /// Check mode predicts only some of the changes.

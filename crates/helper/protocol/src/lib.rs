@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Read, Write};
 
 /// Version of these messages. Both sides send theirs in `Hello`; if they differ, the controller replaces the helper.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 
 /// The largest frame that either side accepts, in bytes.
 pub const MAX_FRAME: usize = 16 * 1024 * 1024;
@@ -33,6 +33,9 @@ pub type Hash = [u8; 32];
 
 /// The placeholder for the arguments in a packed Python module. It is replaced by a Python literal.
 pub const PLACE: &str = "<<QUORATE_MODULE_PARAMS>>";
+
+/// The key in the result of a job that has not run, because of [`Job::after`] or [`Job::is_tentative`].
+pub const NOT_RUN: &str = "_not_run";
 
 /// Computes the digest that identifies these bytes.
 pub fn hash_of(bytes: &[u8]) -> Hash {
@@ -194,8 +197,10 @@ pub struct Job {
     pub python: Option<String>,
     /// Small content that the job needs.
     pub content: Vec<Content>,
-    /// Run only after the job with this ID has succeeded. If that job has failed, the answer is `skipped`.
+    /// Run only after the job with this ID has succeeded. If that job has failed, the answer has [`NOT_RUN`].
     pub after: Option<u64>,
+    /// Change nothing. The answer is the job's result if it would succeed without a change, and otherwise has [`NOT_RUN`].
+    pub is_tentative: bool,
     /// Set for `async` tasks, which run detached from this connection.
     pub async_: Option<AsyncSpec>,
     /// Store the result on the host until the run has succeeded.

@@ -8,7 +8,8 @@
 //! (`QUORATE_GATES=all`) and comparing the results.
 //!
 //! Not here: reads of other hosts' variables, which always wait for the right values (`vars::TaskView`); several names
-//! for one machine (`run::machines`); `serial` batches and the guard's decisions (`run`).
+//! for one machine (`run::machines`); jobs that are sent past a barrier (`run::ahead`); `serial` batches and the guard's
+//! decisions (`run`).
 
 use super::steps::{Slot, SlotContent, Step, StepId};
 use crate::playbook::actions::reach_is_host;
@@ -131,12 +132,7 @@ fn barrier_of(step: &Step, rules: &BarrierRules) -> Option<Barrier> {
     if set(InheritedKeyword::Throttle) {
         return Some(Barrier::Throttled);
     }
-    let elsewhere = |kw| step.keywords.get(kw) != rules.play.get(kw);
-    if step.keywords.get(InheritedKeyword::DelegateTo).is_some()
-        || elsewhere(InheritedKeyword::Connection)
-        || elsewhere(InheritedKeyword::Port)
-        || step.redirects()
-    {
+    if may_run_elsewhere(step, &rules.play) {
         return Some(Barrier::Delegated);
     }
     if !reach_is_host(step.module()) || rules.meet_behind.contains(&step.id) {
@@ -147,6 +143,15 @@ fn barrier_of(step: &Step, rules: &BarrierRules) -> Option<Barrier> {
     }
     let reads = |names| step.templated_values().into_iter().any(|value| mentions_others(value, names));
     rules.shown_reads.as_ref().is_some_and(reads).then_some(Barrier::ReadsOthers)
+}
+
+/// Whether a step, or the steps after it, may run on another machine than the other steps of a play with these keywords.
+pub fn may_run_elsewhere(step: &Step, play: &Keywords) -> bool {
+    let differs = |kw| step.keywords.get(kw) != play.get(kw);
+    step.keywords.get(InheritedKeyword::DelegateTo).is_some()
+        || differs(InheritedKeyword::Connection)
+        || differs(InheritedKeyword::Port)
+        || step.redirects()
 }
 
 /// Whether the text of a value refers to other hosts' state: `hostvars` and similar names, or one of the `tainted`

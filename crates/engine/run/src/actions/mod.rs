@@ -86,6 +86,14 @@ impl ActionCall<'_> {
         }
     }
 
+    /// Called before something that neither a task that is sent ahead nor the one before such a task may do. The
+    /// failure ends an evaluation that is repeated at the task's turn.
+    pub(crate) fn run_alone(&self) -> Result<(), TaskFailure> {
+        let Some(pipelined) = self.pipelined else { return Ok(()) };
+        pipelined.forbid_next();
+        if pipelined.defer() { Err(TaskFailure::default()) } else { Ok(()) }
+    }
+
     /// The name of the task for messages: rendered, or as written if it cannot be rendered.
     pub fn title(&self) -> String {
         let name = self.step.task.name.as_ref().filter(|name| name.is_template());

@@ -615,6 +615,7 @@ pub(crate) async fn package(call: &ActionCall<'_>) -> ActionResult {
     let manager = if let Some(manager) = known {
         manager
     } else {
+        call.run_alone()?;
         let setup = dict! {"gather_subset" => Value::list([Value::from("!all"), Value::from("!min"), Value::from("pkg_mgr")]), "filter" => "ansible_pkg_mgr"};
         let facts = module(call, "ansible.builtin.setup", setup, Vec::new()).await?;
         facts
@@ -660,6 +661,7 @@ pub async fn service(call: &ActionCall<'_>) -> ActionResult {
         args.remove("use");
         for unused in ["pattern", "runlevel", "sleep", "arguments", "args"] {
             if args.remove(unused).is_some() {
+                call.run_alone()?;
                 let text = format!("Ignoring \"{unused}\" as it is not used in \"systemd\"");
                 call.run.emit(quorate_report::Event::Warning(text));
             }

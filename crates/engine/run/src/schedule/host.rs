@@ -4,6 +4,7 @@
 //!
 //! Source: "Blocks" and "Error handling in playbooks" of Ansible's documentation.
 
+use super::sending::Queue;
 use quorate_playbook::program::{BlockId, BlockSection, Program, Slot, SlotContent, Step, StepId};
 use quorate_value::Value;
 use std::collections::{HashSet, VecDeque};
@@ -72,7 +73,7 @@ pub(super) struct HostState {
     /// `ansible_failed_task` and `ansible_failed_result`, one pair for each rescue that the host is in.
     pub(super) rescuing: VecDeque<(Value, Value)>,
     /// Steps that were sent ahead of their turn, in order.
-    pub(super) ahead: VecDeque<StepId>,
+    pub(super) ahead: Queue,
     /// The last step that it reached, even if the step did not run on it.
     pub(super) last: Option<StepId>,
     /// Whether another host's failure has moved it back to steps that the others have passed. It continues when the
@@ -89,7 +90,7 @@ pub(super) struct HostState {
 }
 
 impl HostState {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(hosts: usize) -> Self {
         HostState {
             at: 0,
             busy: false,
@@ -101,7 +102,7 @@ impl HostState {
             roles_done: HashSet::new(),
             roles_begun: HashSet::new(),
             rescuing: VecDeque::new(),
-            ahead: VecDeque::new(),
+            ahead: Queue::new(hosts),
             last: None,
             behind: false,
             failed_after: None,

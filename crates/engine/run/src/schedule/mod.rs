@@ -8,20 +8,21 @@
 //! compares the results with a model of the linear strategy.
 //!
 //! Not here: I/O, templates and time (`run::batch` carries out the actions), the rules for barriers
-//! (`program::barriers`).
+//! (`program::barriers`), steps that are sent before they begin (`sending`).
 
 mod failure;
 mod handlers;
 mod host;
 mod meta;
 mod positions;
+mod sending;
 #[cfg(test)]
 mod tests;
 
 pub(super) use host::HostStatus;
 pub(super) use meta::MetaAction;
 
-use super::ahead;
+use super::ahead::{Allowed, Sent};
 use super::machines::Machines;
 use host::{FailureOutcome, HostState, step_at};
 use positions::Positions;
@@ -100,8 +101,12 @@ pub(super) enum Input {
     NotBegun { host: usize, step: StepId },
     /// A running step reads other hosts' state, and waits until all hosts have reached its position.
     Parked { host: usize },
-    /// A step has sent its job to the host; the next step may be sent.
-    Sent { host: usize, step: Arc<Step> },
+    /// The last step of a host has sent its jobs; the next step may be sent.
+    Sent { host: usize, step: Arc<Step>, sent: Sent },
+    /// A step that was sent ahead begins again at its turn. None of the steps after it has changed anything.
+    Deferred { host: usize },
+    /// The step that is about to end on a host may have changed something.
+    Changed { host: usize },
     /// A step read something other than variables: a barrier is needed after it.
     ReadsWorld(StepId),
     /// From now on, variables decide on which machine tasks run: every position becomes a barrier.
@@ -134,13 +139,12 @@ pub(super) struct Included {
 pub(super) enum Action {
     /// Run a step on a host.
     Start { host: usize, step: Arc<Step>, at: usize, once: bool },
-    /// Send a step ahead of its turn, after the last one that was sent to the host. `current` is the step that runs
-    /// there.
-    StartAhead { host: usize, step: Arc<Step>, at: usize, current: Arc<Step> },
+    /// Send a step ahead of its turn, after the last one that was sent to the host.
+    StartAhead { host: usize, step: Arc<Step>, at: usize, allowed: Allowed },
     /// Signal a step that was sent ahead that its turn has come.
     BeginTurn { host: usize, step: Arc<Step>, at: usize },
-    /// Cancel the steps that were sent ahead to a host.
-    Withdraw { host: usize },
+    /// Discard the steps that were sent ahead to a host, except the first ones.
+    Withdraw { host: usize, kept: usize },
     /// Record that every host has reached this position.
     Reached(usize),
     /// Let a parked step continue.
@@ -188,6 +192,8 @@ pub(super) struct Schedule {
     answered: HashMap<StepId, bool>,
     /// Position and host of running steps that wait for other hosts.
     parked: BTreeSet<(usize, usize)>,
+    /// Hosts to which tentative steps may have been sent.
+    with_tentative: BTreeSet<usize>,
     /// Includes that hosts have reached.
     includes: HashSet<StepId>,
     /// Steps with the hosts on which they failed, or to which their failure was applied.
@@ -224,7 +230,7 @@ impl Schedule {
             graph: PlayGraph::default(),
             shared_failures: Vec::new(),
             rules,
-            hosts: (0..hosts).map(|_| HostState::new()).collect(),
+            hosts: (0..hosts).map(|_| HostState::new(hosts)).collect(),
             counts: vec![Counts::default(); hosts],
             positions: Positions::new(hosts, machines),
             handler_slots,
@@ -234,6 +240,7 @@ impl Schedule {
             once: HashSet::new(),
             answered: HashMap::new(),
             parked: BTreeSet::new(),
+            with_tentative: BTreeSet::new(),
             includes: HashSet::new(),
             failure_shared: HashSet::new(),
             passes: Vec::new(),
@@ -252,10 +259,20 @@ impl Schedule {
 
     /// Processes an event, and returns the actions to carry out.
     pub(super) fn on(&mut self, input: Input, facts: &dyn StepFacts) -> Result<Vec<Action>, Diag> {
+        let concerns_all = match &input {
+            Input::Finished { step, .. } => self.once.contains(&step.id),
+            Input::ReadsWorld(_) | Input::Redirected | Input::Meta { .. } | Input::Interrupted => true,
+            _ => false,
+        };
+        if concerns_all {
+            self.withdraw_tentative(None);
+        }
+
         match input {
             Input::Continue => self.advance(facts)?,
             Input::Finished { host, step, result } => {
                 self.release(host, step.id);
+                self.hosts[host].ahead.note_end(result.status);
                 self.finish(host, &step, result, facts);
             }
             Input::NotBegun { host, step } => {
@@ -266,7 +283,9 @@ impl Schedule {
                 self.in_flight -= 1;
                 self.parked.insert((self.hosts[host].at, host));
             }
-            Input::Sent { host, step } => self.send_ahead(host, &step),
+            Input::Sent { host, step, sent } => self.note_sent(host, &step, sent),
+            Input::Deferred { host } => self.withdraw(host),
+            Input::Changed { host } => self.withdraw_tentative(Some(host)),
             Input::ReadsWorld(step) => {
                 if !self.rules.free && self.rules.barriers.meet_behind.insert(step) {
                     self.place_barriers();
@@ -554,7 +573,7 @@ impl Schedule {
             for index in 0..self.hosts.len() {
                 let host = &mut self.hosts[index];
                 // steps that were already sent run to their end
-                if host.status == HostStatus::Active && !host.busy && host.ahead.is_empty() {
+                if host.status == HostStatus::Active && !host.busy && host.ahead.first().is_none() {
                     host.status = HostStatus::Ended;
                     self.update_position(index);
                 }
@@ -575,15 +594,12 @@ impl Schedule {
             if host.at != at || host.busy || !self.positions.may_begin(index, at) {
                 continue;
             }
-            if let Some(waiting) = host.ahead.pop_front() {
-                if waiting == step.id {
-                    self.occupy(index, step.id);
-                    self.actions.push(Action::BeginTurn { host: index, step, at });
-                    begun = true;
-                    continue;
-                }
-                self.withdraw(index);
+            if host.ahead.first() == Some(step.id) {
+                self.begin_turn(index, step, at);
+                begun = true;
+                continue;
             }
+            self.withdraw(index);
             if self.interrupted {
                 self.hosts[index].status = HostStatus::Ended;
                 self.update_position(index);
@@ -669,80 +685,6 @@ impl Schedule {
         self.positions.moved.insert(index);
     }
 
-    /// Cancels the steps that were sent ahead to a host.
-    fn withdraw(&mut self, host: usize) {
-        self.hosts[host].ahead.clear();
-        self.actions.push(Action::Withdraw { host });
-    }
-
-    /// Sends the next step of a host ahead of its turn, right after `sent`, if that is possible.
-    fn send_ahead(&mut self, host: usize, sent: &Step) {
-        if !self.rules.pipelines
-            || self.interrupted
-            || !self.positions.is_alone(host)
-            || !ahead::allows_sending_after(sent, &self.rules.barriers.handlers)
-        {
-            return;
-        }
-        let Some((at, step)) = self.next_to_send_ahead(host, sent.id) else { return };
-        let Some(SlotContent::Step(current)) =
-            self.program.get(self.hosts[host].at).map(|slot| slot.node.clone())
-        else {
-            return;
-        };
-        self.hosts[host].ahead.push_back(step.id);
-        self.actions.push(Action::StartAhead { host, step, at, current });
-    }
-
-    /// The step that follows `sent` on a host, with its position, if it may be sent ahead of its turn.
-    fn next_to_send_ahead(&self, index: usize, sent: StepId) -> Option<(usize, Arc<Step>)> {
-        let host = &self.hosts[index];
-        if !host.busy
-            || host.status != HostStatus::Active
-            || host.fails_after_step
-            || host.ahead.len() >= ahead::DEPTH
-        {
-            return None;
-        }
-        // `sent` must still be the last step that was sent to the host
-        let last = host.ahead.back().copied().or_else(|| step_at(&self.program, host.at));
-        if last != Some(sent) {
-            return None;
-        }
-        let mut found_sent = false;
-        let mut ended: Vec<u32> = Vec::new();
-        let end = self.positions.barrier.min(self.program.len());
-        for (at, slot) in self.program[..end].iter().enumerate().skip(host.at) {
-            match &slot.node {
-                SlotContent::Step(step) if !found_sent => found_sent = step.id == sent,
-                SlotContent::Step(step) => {
-                    if slot.only.as_ref().is_some_and(|only| !only.contains(&index)) {
-                        continue;
-                    }
-                    // the steps before are still running and may notify the handler
-                    let handler = self.handler_of.contains_key(&step.id);
-                    let is_done_role = step.context.role.as_ref().is_some_and(|role| {
-                        !role.role.allow_duplicates
-                            && (host.roles_done.contains(&role.identity) || ended.contains(&role.identity))
-                    });
-                    return (!handler && !is_done_role && ahead::may_be_sent_ahead(step))
-                        .then(|| (at, step.clone()));
-                }
-                SlotContent::RoleEnd(role) => ended.push(role.identity),
-                SlotContent::Open(_) => {}
-                SlotContent::Flush
-                | SlotContent::Rescue(_)
-                | SlotContent::Always(_)
-                | SlotContent::Close(_) => {
-                    if found_sent {
-                        return None;
-                    }
-                }
-            }
-        }
-        None
-    }
-
     // ---- the program
 
     /// Recomputes all barriers. Called when the rules have changed, or more of the program than [`Self::insert`] changes.
@@ -790,6 +732,8 @@ impl Schedule {
         if count == 0 {
             return;
         }
+        // steps that were sent ahead know their positions
+        self.withdraw_tentative(None);
         self.program.splice(at..at, slots);
         self.positions.all_moved = true;
         self.reported = self.reported.min(at);

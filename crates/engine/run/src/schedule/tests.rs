@@ -41,6 +41,7 @@ fn results_equal_those_of_the_linear_strategy_at_any_speed() {
     wrong.sort_by_key(String::len);
     let (count, smallest) = (seeds.count(), wrong[..wrong.len().min(3)].join("\n"));
     assert!(wrong.is_empty(), "{} of {count} plays differ; the smallest:\n{smallest}", wrong.len());
-    let driver::Pipelining { jobs_ahead, deferred, withdrawn } = pipelining;
-    assert!(jobs_ahead.min(deferred).min(withdrawn) >= count / 100, "too little pipelining: {pipelining:?}");
+    let driver::Pipelining { jobs_ahead, tentative, deferred, withdrawn } = pipelining;
+    let rarest = jobs_ahead.min(tentative).min(deferred).min(withdrawn);
+    assert!(rarest >= count / 100, "too little pipelining: {pipelining:?}");
 }

@@ -3,6 +3,7 @@
 //! Source: "Loops" of Ansible's documentation.
 
 use super::set_values::SetValues;
+use super::stream::ItemStream;
 use super::*;
 use std::collections::HashMap;
 
@@ -10,23 +11,8 @@ use std::collections::HashMap;
 /// the warnings about other releases of ansible-core.
 const FIRST_SHARING_ITEM: usize = 16;
 
-/// The variable that a loop registers: for each item, it has the result of the item before.
-struct PreviousResult {
-    name: Option<String>,
-    value: Mutex<Option<Value>>,
-}
-
-impl PreviousResult {
-    fn add_to(&self, scope: &mut TaskScope) {
-        let value = self.value.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let (Some(name), Some(value)) = (&self.name, value) {
-            scope.locals.insert(name, value);
-        }
-    }
-}
-
 /// The items of a loop, and the variables in which a task sees them.
-struct Items<'a> {
+pub(super) struct Items<'a> {
     items: &'a [Value],
     var: String,
     index_var: Option<String>,
@@ -39,8 +25,12 @@ struct Items<'a> {
 }
 
 impl Items<'_> {
+    pub(super) fn count(&self) -> usize {
+        self.items.len()
+    }
+
     /// The variables of an item.
-    fn locals(&self, index: usize) -> Dict {
+    pub(super) fn locals(&self, index: usize) -> Dict {
         let mut locals = dict! {&self.var => self.items[index].clone(), "ansible_loop_var" => &self.var};
         if let Some(name) = &self.index_var {
             locals.insert(name, index);
@@ -244,32 +234,18 @@ impl TaskExecution<'_> {
                 return self.finish_single(&scope, attempt).await;
             }
         };
-        let previous_result = PreviousResult { name: register, value: Mutex::default() };
-        let streams = items.len() > 1
-            && self.pipelined.is_some_and(PipelinedTask::allows_pipelining)
-            && ahead::may_stream(self.step);
-        // the items that run or were sent ahead
-        let mut stream = FuturesOrdered::new();
-        // for each item that was sent ahead: signals that its turn has come
-        let mut turns: VecDeque<oneshot::Sender<()>> = VecDeque::new();
-        // receives the job of the last item when it has been sent
-        let mut last_sent: Option<oneshot::Receiver<LastJob>> = None;
+        let mut stream = ItemStream::new(self, &looped, register.as_deref());
+        if let Some(task) = self.pipelined.filter(|task| stream.is_none() || task.view().was_too_early()) {
+            task.forbid_next();
+            if task.defer() {
+                return self.finish_single(&scope, Attempt::skipped(Dict::new())).await;
+            }
+        }
+
         let mut totals = Totals::default();
         for (index, item) in items.iter().enumerate() {
             if index == FIRST_SHARING_ITEM {
                 scope.earlier_results = Some(Arc::default());
-            }
-            for next in (index + stream.len()..items.len().min(index + ahead::DEPTH)).filter(|_| streams) {
-                let ((sent, is_sent), (turn, turn_begins)) = (oneshot::channel(), oneshot::channel());
-                let mut here = scope.fork();
-                here.locals.update(&looped.locals(next));
-                if next > index {
-                    turns.push_back(turn);
-                } else {
-                    turn.send(()).ok();
-                }
-                let previous = last_sent.replace(is_sent);
-                stream.push_back(self.stream_item(next, here, &previous_result, previous, turn_begins, sent));
             }
             if index > 0
                 && let Err(failure) = pause(looped.pause).await
@@ -279,25 +255,23 @@ impl TaskExecution<'_> {
             let locals = looped.locals(index);
             scope.locals.update(&locals);
             let execution = TaskExecution { nth: index, earlier: &totals.results, ..*self };
-            let mut attempt = match stream.next().await {
-                Some(attempt) => attempt,
-                None => execution.item(scope.fork()).await,
+            let attempt = match &mut stream {
+                Some(stream) => stream.next(index, &scope, totals.has_run).await,
+                None => Some(execution.item(scope.fork()).await),
             };
-            if self.pipelined.is_some_and(PipelinedTask::is_withdrawn) {
-                break;
-            }
+            let is_withdrawn = self.pipelined.is_some_and(PipelinedTask::is_withdrawn);
+            let Some(mut attempt) = attempt.filter(|_| !is_withdrawn) else { break };
             execution.record_item(&attempt);
             let breaks = execution.breaks(&scope, &locals, &mut attempt).await;
             self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
-            if previous_result.name.is_some() {
-                *previous_result.value.lock().unwrap_or_else(PoisonError::into_inner) =
-                    totals.results.last().map(Value::untrusted);
-                previous_result.add_to(&mut scope);
+            if let Some(task) = self.pipelined.filter(|_| totals.has_failure || totals.has_unreachable) {
+                task.forbid_next();
+            }
+            // each item sees the result of the one before in the variable that the loop registers
+            if let (Some(name), Some(result)) = (&register, totals.results.last()) {
+                scope.locals.insert(name, result.untrusted());
             }
             self.add_own_result(&mut scope, Progress::Items(&totals.results));
-            if let Some(turn) = turns.pop_front() {
-                turn.send(()).ok();
-            }
             match breaks {
                 Ok(false) => {}
                 Ok(true) => break,
@@ -322,15 +296,17 @@ impl TaskExecution<'_> {
 
     /// The result of a loop that has no items, or whose items cannot be rendered.
     async fn finish_without_items(&self, scope: &TaskScope, failure: Option<TaskFailure>) -> TaskResult {
-        let attempt = match failure {
+        let attempt = if let Some(failure) = failure {
             // a condition that is false without an item skips the task, even if the loop has an error
-            Some(failure) => match self.evaluate(|| self.first_false(scope)).await {
+            match self.evaluate(|| self.first_false(scope)).await {
                 Ok(Some(condition)) => skipped(condition),
                 _ => self.failed(scope, failure),
-            },
-            None => self.with_forecast(Attempt::skipped(dict! {
+            }
+        } else {
+            let result = dict! {
                 "changed" => false, "results" => Value::list([]), "skipped" => true, "skipped_reason" => "No items in the list",
-            })),
+            };
+            self.skip(Attempt::skipped(result)).await
         };
         self.finish_single(scope, attempt).await
     }
@@ -532,59 +508,6 @@ impl TaskExecution<'_> {
             result,
         };
         self.with_projections(&with_last_item, done).await
-    }
-
-    /// Runs an item that may be sent before the earlier ones have ended. `previous` receives the job of the item before
-    /// when that one has been sent, `turn` signals that all earlier items have been processed, and `sent` passes the
-    /// job of this item to the next one.
-    async fn stream_item(
-        &self,
-        nth: usize,
-        mut scope: TaskScope,
-        previous_result: &PreviousResult,
-        previous: Option<oneshot::Receiver<LastJob>>,
-        turn: oneshot::Receiver<()>,
-        sent: oneshot::Sender<LastJob>,
-    ) -> Attempt {
-        let sent = Arc::new(Mutex::new(Some(sent)));
-        let commit = || {
-            let sent = sent.clone();
-            move |commit: JobSentSignal| {
-                let sent = sent.lock().unwrap_or_else(PoisonError::into_inner).take();
-                if let (Some(sent), Some(last_job)) = (sent, commit.last_job) {
-                    sent.send(last_job).ok();
-                }
-            }
-        };
-        let task = self.pipelined.expect("items are only streamed for tasks that may be sent ahead");
-        let last_job = match previous {
-            None => None,
-            Some(previous) => previous.await.ok(),
-        };
-        let pipelined = if let Some(last_job) = last_job {
-            // if the item reads this variable, it is deferred
-            let unknown = Vec::from_iter(previous_result.name.clone());
-            for name in &unknown {
-                scope.locals.remove(name);
-            }
-            task.item(Some((last_job, turn, unknown)), commit())
-        } else {
-            turn.await.ok();
-            previous_result.add_to(&mut scope);
-            task.item(None, commit())
-        };
-        let mut here = scope.fork();
-        here.view = Some(pipelined.view());
-        let attempt = TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await;
-        pipelined.wait_for_turn(true).await;
-        if !pipelined.is_deferred() {
-            return attempt;
-        }
-        let pipelined = task.item(None, commit());
-        let mut here = scope;
-        previous_result.add_to(&mut here);
-        here.view = Some(pipelined.view());
-        TaskExecution { pipelined: Some(&pipelined), nth, ..*self }.item(here).await
     }
 
     /// Renders `loop_control.label`. It may use the variable that the task registers.

@@ -15,6 +15,7 @@ mod own_result;
 mod result;
 mod set_values;
 mod shown_diff;
+mod stream;
 mod verdict;
 
 pub(super) use looped::with_newer_keys;
@@ -23,10 +24,9 @@ pub use result::{TaskFailure, connection_failure, shown};
 pub use shown_diff::reported;
 
 use super::actions::{self, ActionCall};
-use super::ahead::{self, JobSentSignal, LastJob, PipelinedTask};
+use super::ahead::{self, PipelinedTask};
+use super::supervisor::Interest;
 use super::{FailureCause, Run, diagnose, target};
-use futures::StreamExt as _;
-use futures::stream::FuturesOrdered;
 use own_result::Progress;
 use quorate_connect::{Become, Target};
 use quorate_playbook::playbook::{InheritedKeyword, number, short_name, span_of};
@@ -38,9 +38,8 @@ use quorate_template::Error as TemplateError;
 use quorate_value::{Dict, Key, Span, Str, Value, dict, str_of};
 use quorate_vars::{PlayVars, TaskScope, render};
 use result::{causes, failure_text, is_set};
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::oneshot;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use verdict::failure_message;
 
 /// The result of an attempt to run the task, or an item of its loop.
@@ -169,10 +168,6 @@ impl TaskExecution<'_> {
         match &self.step.task.looped {
             None => {
                 let attempt = self.item(scope.fork()).await;
-                if let Some(pipelined) = self.pipelined {
-                    let succeeded = !matches!(attempt.status, Status::Failed | Status::Unreachable);
-                    pipelined.wait_for_turn(succeeded).await;
-                }
                 self.finish_single(&scope, attempt).await
             }
             Some(_) => self.run_loop(scope).await,
@@ -198,8 +193,27 @@ impl TaskExecution<'_> {
         self.pipelined.is_some_and(|pipelined| pipelined.is_own_turn() && pipelined.view().needs_others())
     }
 
+    /// Waits for the turn of a task that is sent ahead. Meanwhile, the next one is sent if this one has `succeeded`.
+    async fn end_early_part(&self, succeeded: bool) {
+        if let Some(pipelined) = self.pipelined {
+            pipelined.end_early_part(succeeded).await;
+        }
+    }
+
+    /// Whether the task was sent ahead, and its turn has not come. A task that is deferred stays so.
+    fn is_early(&self) -> bool {
+        self.pipelined.is_some_and(|pipelined| !pipelined.is_own_turn())
+    }
+
+    /// The attempt of a task that is skipped, at its turn: a forecast has to know the tasks before it.
+    async fn skip(&self, attempt: Attempt) -> Attempt {
+        self.end_early_part(true).await;
+        self.with_forecast(attempt)
+    }
+
     /// Completes the result of a task that has no loop, or whose loop did not run.
     async fn finish_single(&self, scope: &TaskScope, attempt: Attempt) -> TaskResult {
+        self.end_early_part(attempt.status == Status::Skipped).await;
         let changed = attempt.status == Status::Changed;
         let (chain, no_log, notify, register) = self
             .evaluate(|| {
@@ -311,7 +325,7 @@ impl TaskExecution<'_> {
         }
         match self.evaluate(|| self.first_false(&scope)).await {
             Ok(None) => {}
-            Ok(Some(condition)) => return self.with_forecast(skipped(condition)),
+            Ok(Some(condition)) => return self.skip(skipped(condition)).await,
             Err((error, span)) => {
                 let mut failure = TaskFailure::template(self.step, "", &error, span);
                 if matches!(error.kind(), quorate_template::TemplateErrorKind::Conditional) {
@@ -319,6 +333,9 @@ impl TaskExecution<'_> {
                 }
                 return self.failed(&scope, failure);
             }
+        }
+        if self.pipelined.is_some_and(|pipelined| !pipelined.begin()) {
+            return Attempt::skipped(Dict::new());
         }
         if self.run.is_interrupted() && self.run.interrupted.load(std::sync::atomic::Ordering::Relaxed) > 1 {
             return self.failed(&scope, TaskFailure::action("interrupted"));
@@ -440,8 +457,9 @@ impl TaskExecution<'_> {
         }
     }
 
-    /// Converts a failure to the result of an attempt.
+    /// Converts a failure to the result of an attempt. Before the task's turn, it defers the task.
     fn failed(&self, scope: &TaskScope, failure: TaskFailure) -> Attempt {
+        self.pipelined.map(PipelinedTask::defer);
         let ignored = self.ignores(
             scope,
             if failure.unreachable {
@@ -566,11 +584,21 @@ impl TaskExecution<'_> {
             nth: self.nth,
             async_: self.async_and_poll(scope)?,
         };
+        let was_early = self.is_early();
         let outcome = self.run_guarded(&call, timeout).await;
-        if let Some(pipelined) = self.pipelined {
-            pipelined
-                .wait_for_turn(outcome.as_ref().is_ok_and(|(result, _)| !is_set(result, "failed")))
-                .await;
+        let result = outcome.as_ref().ok().map(|(result, _)| result);
+        self.end_early_part(result.is_some_and(|result| !is_set(result, "failed"))).await;
+        if self.is_early() {
+            return Err(TaskFailure::default());
+        }
+
+        if was_early {
+            self.add_to_forecast(&call);
+        }
+        if let Some(pipelined) = self.pipelined
+            && !result.is_some_and(|result| ahead::has_changed_nothing(self.step, check, result))
+        {
+            pipelined.note_change();
         }
         let attempt = match outcome {
             Ok((result, effects)) => self.attempt_of(scope, &call, result, effects).await,
@@ -701,6 +729,12 @@ impl TaskExecution<'_> {
         Attempt { status, links, effects, ..Attempt::skipped(result) }
     }
 
+    fn add_to_forecast(&self, call: &ActionCall<'_>) {
+        if let Some(forecast) = self.run.forecast.get() {
+            forecast.calls(&call.outline());
+        }
+    }
+
     fn delegates_facts(&self, scope: &TaskScope) -> bool {
         self.flag(scope, InheritedKeyword::DelegateFacts).unwrap_or(false)
     }
@@ -716,19 +750,24 @@ impl TaskExecution<'_> {
             return Err(TaskFailure::default());
         }
         let is_plugin = actions::action_plugins::of(call).is_some();
-        if let Some(pipelined) = self.pipelined
-            && (is_plugin || self.run.supervisor.is_interested(call) || actions::rollback::is_armed(call))
-        {
+        let is_watched = is_plugin || actions::rollback::is_armed(call);
+        let interest = if is_watched { Interest::Always } else { self.run.supervisor.interest(call) };
+        let is_early = self.is_early();
+        match interest {
+            Interest::Always => call.run_alone()?,
+            Interest::InChanges => self.pipelined.into_iter().for_each(PipelinedTask::make_tentative),
+            Interest::None => {}
+        }
+        if !is_early {
+            self.add_to_forecast(call);
+        }
+
+        // the guard checks each module and command that a plug-in runs; a tentative job changes nothing
+        let needs_no_permit = is_plugin || (is_early && interest == Interest::InChanges);
+        let permit = if needs_no_permit { None } else { actions::permit(call).await? };
+        if let Some(pipelined) = self.pipelined.filter(|_| permit.is_some()) {
             pipelined.forbid_next();
-            if pipelined.defer() {
-                return Err(TaskFailure::default());
-            }
         }
-        if let Some(forecast) = self.run.forecast.get() {
-            forecast.calls(&call.outline());
-        }
-        // the guard checks each module and command that a plug-in runs
-        let permit = if is_plugin { None } else { actions::permit(call).await? };
         let work = actions::run(call);
         let outcome = match timeout {
             None => work.await,

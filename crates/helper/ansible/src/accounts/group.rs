@@ -4,7 +4,7 @@
 //! and `delgroup`.
 
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, RequiredIf, Spec};
+use quorate_module::spec::{CheckSupport, Param, RequiredIf, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::users::{self, UserGroup};
 
@@ -12,7 +12,7 @@ use quorate_system::users::{self, UserGroup};
 pub struct GroupModule;
 
 static SPEC: Spec = Spec::new("group", "Creates, changes or removes a group.")
-    .params(&[
+    .check(CheckSupport::Exact).params(&[
         Param::str("name").operand().required().doc("Name of the group."),
         Param::str("state")
             .choices(&["absent", "present"])

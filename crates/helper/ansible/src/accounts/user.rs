@@ -13,7 +13,7 @@ mod ssh_key;
 use crate::accounts::shadow::{self, Shadow};
 use commands::{AccountCommand, AccountCommands, UserAccount};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::process::Output;
 use quorate_system::users::{self, User};
@@ -26,78 +26,81 @@ use std::path::Path;
 /// The `user` module.
 pub struct UserModule;
 
-static SPEC: Spec = Spec::new("user", "Creates, changes or removes a user account.").params(&[
-    Param::str("state")
-        .choices(&["absent", "present"])
-        .default_str("present")
-        .doc("Whether the account should exist."),
-    Param::str("name").operand().required().aliases(&["user"]).doc("Login name."),
-    Param::int("uid").doc("User ID."),
-    Param::bool("non_unique").default_bool(false).doc("Allows a user ID that another account already has."),
-    Param::str("group").doc("Primary group, by name or number."),
-    Param::list("groups", ParamType::Str)
-        .doc("Supplementary groups; an empty string removes the user from all of them."),
-    Param::str("comment").doc("Full name or description."),
-    Param::path("home").doc("Home directory."),
-    Param::path("shell").doc("Login shell."),
-    Param::str("password").no_log().doc("Hash of the password, as in `/etc/shadow`."),
-    Param::str("login_class").doc("BSD only; has no effect on Linux."),
-    Param { no_log: Some(false), ..Param::int("password_expire_max") }
-        .doc("Days after which the password must be changed."),
-    Param { no_log: Some(false), ..Param::int("password_expire_min") }
-        .doc("Days that must pass before the password may be changed again."),
-    Param { no_log: Some(false), ..Param::int("password_expire_warn") }
-        .doc("Days of warning before the password expires."),
-    Param { no_log: Some(false), ..Param::int("password_expire_account_disable") }
-        .doc("Days from the expiry of the password until the account is disabled."),
-    Param::bool("hidden").doc("macOS only; has no effect on Linux."),
-    Param::str("seuser").doc("SELinux user of a new account."),
-    Param::bool("force").default_bool(false).doc(
-        "Removes the account even if it is in use; with `generate_ssh_key`, replaces an \
+static SPEC: Spec =
+    Spec::new("user", "Creates, changes or removes a user account.").check(CheckSupport::Exact).params(&[
+        Param::str("state")
+            .choices(&["absent", "present"])
+            .default_str("present")
+            .doc("Whether the account should exist."),
+        Param::str("name").operand().required().aliases(&["user"]).doc("Login name."),
+        Param::int("uid").doc("User ID."),
+        Param::bool("non_unique")
+            .default_bool(false)
+            .doc("Allows a user ID that another account already has."),
+        Param::str("group").doc("Primary group, by name or number."),
+        Param::list("groups", ParamType::Str)
+            .doc("Supplementary groups; an empty string removes the user from all of them."),
+        Param::str("comment").doc("Full name or description."),
+        Param::path("home").doc("Home directory."),
+        Param::path("shell").doc("Login shell."),
+        Param::str("password").no_log().doc("Hash of the password, as in `/etc/shadow`."),
+        Param::str("login_class").doc("BSD only; has no effect on Linux."),
+        Param { no_log: Some(false), ..Param::int("password_expire_max") }
+            .doc("Days after which the password must be changed."),
+        Param { no_log: Some(false), ..Param::int("password_expire_min") }
+            .doc("Days that must pass before the password may be changed again."),
+        Param { no_log: Some(false), ..Param::int("password_expire_warn") }
+            .doc("Days of warning before the password expires."),
+        Param { no_log: Some(false), ..Param::int("password_expire_account_disable") }
+            .doc("Days from the expiry of the password until the account is disabled."),
+        Param::bool("hidden").doc("macOS only; has no effect on Linux."),
+        Param::str("seuser").doc("SELinux user of a new account."),
+        Param::bool("force").default_bool(false).doc(
+            "Removes the account even if it is in use; with `generate_ssh_key`, replaces an \
          existing key.",
-    ),
-    Param::bool("remove")
-        .default_bool(false)
-        .doc("With `state: absent`, also deletes the home directory and the mail spool."),
-    Param::bool("create_home")
-        .default_bool(true)
-        .aliases(&["createhome"])
-        .doc("Creates the home directory if it does not exist."),
-    Param::str("skeleton")
-        .doc("Directory whose files are copied into a new home directory. Default: `/etc/skel`."),
-    Param::bool("system")
-        .default_bool(false)
-        .doc("Creates a system account. Has no effect on an existing account."),
-    Param::bool("move_home")
-        .default_bool(false)
-        .doc("If `home` changes, moves the content of the old directory to the new one."),
-    Param::bool("append")
-        .default_bool(false)
-        .doc("Adds `groups` to the user's groups instead of replacing them."),
-    Param::bool("generate_ssh_key").default_bool(false).doc("Creates an SSH key if there is none."),
-    Param::int("ssh_key_bits").doc("Size of the SSH key, in bits."),
-    Param::str("ssh_key_type").default_str("rsa").doc("Type of the SSH key."),
-    Param::path("ssh_key_file")
-        .doc("File of the SSH key, relative to the home directory. Default: `.ssh/id_TYPE`."),
-    Param::str("ssh_key_comment").doc("Comment in the SSH key. Default: `ansible-generated on HOST`."),
-    Param::str("ssh_key_passphrase").no_log().doc("Passphrase of the SSH key. Default: none."),
-    Param { no_log: Some(false), ..Param::str("update_password") }
-        .choices(&["always", "on_create"])
-        .default_str("always")
-        .doc("`on_create` sets the password of new accounts only."),
-    Param::new("expires", ParamType::Float)
-        .doc("When the account expires, in seconds since the Unix epoch; a negative number means never."),
-    Param { no_log: Some(false), ..Param::bool("password_lock") }.doc("Locks or unlocks the password."),
-    Param::bool("local")
-        .default_bool(false)
-        .doc("Uses the commands of libuser, which change local files only."),
-    Param::str("profile").doc("Solaris only; has no effect on Linux."),
-    Param::str("authorization").doc("Solaris only; has no effect on Linux."),
-    Param::str("role").doc("Solaris only; has no effect on Linux."),
-    Param::str("umask").doc("Umask for a new home directory, in octal."),
-    Param::int("uid_min").doc("Lowest user ID to choose, instead of the one in `/etc/login.defs`."),
-    Param::int("uid_max").doc("Highest user ID to choose, instead of the one in `/etc/login.defs`."),
-]);
+        ),
+        Param::bool("remove")
+            .default_bool(false)
+            .doc("With `state: absent`, also deletes the home directory and the mail spool."),
+        Param::bool("create_home")
+            .default_bool(true)
+            .aliases(&["createhome"])
+            .doc("Creates the home directory if it does not exist."),
+        Param::str("skeleton")
+            .doc("Directory whose files are copied into a new home directory. Default: `/etc/skel`."),
+        Param::bool("system")
+            .default_bool(false)
+            .doc("Creates a system account. Has no effect on an existing account."),
+        Param::bool("move_home")
+            .default_bool(false)
+            .doc("If `home` changes, moves the content of the old directory to the new one."),
+        Param::bool("append")
+            .default_bool(false)
+            .doc("Adds `groups` to the user's groups instead of replacing them."),
+        Param::bool("generate_ssh_key").default_bool(false).doc("Creates an SSH key if there is none."),
+        Param::int("ssh_key_bits").doc("Size of the SSH key, in bits."),
+        Param::str("ssh_key_type").default_str("rsa").doc("Type of the SSH key."),
+        Param::path("ssh_key_file")
+            .doc("File of the SSH key, relative to the home directory. Default: `.ssh/id_TYPE`."),
+        Param::str("ssh_key_comment").doc("Comment in the SSH key. Default: `ansible-generated on HOST`."),
+        Param::str("ssh_key_passphrase").no_log().doc("Passphrase of the SSH key. Default: none."),
+        Param { no_log: Some(false), ..Param::str("update_password") }
+            .choices(&["always", "on_create"])
+            .default_str("always")
+            .doc("`on_create` sets the password of new accounts only."),
+        Param::new("expires", ParamType::Float)
+            .doc("When the account expires, in seconds since the Unix epoch; a negative number means never."),
+        Param { no_log: Some(false), ..Param::bool("password_lock") }.doc("Locks or unlocks the password."),
+        Param::bool("local")
+            .default_bool(false)
+            .doc("Uses the commands of libuser, which change local files only."),
+        Param::str("profile").doc("Solaris only; has no effect on Linux."),
+        Param::str("authorization").doc("Solaris only; has no effect on Linux."),
+        Param::str("role").doc("Solaris only; has no effect on Linux."),
+        Param::str("umask").doc("Umask for a new home directory, in octal."),
+        Param::int("uid_min").doc("Lowest user ID to choose, instead of the one in `/etc/login.defs`."),
+        Param::int("uid_max").doc("Highest user ID to choose, instead of the one in `/etc/login.defs`."),
+    ]);
 
 impl Module for UserModule {
     fn spec(&self) -> &'static Spec {

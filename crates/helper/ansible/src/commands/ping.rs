@@ -1,16 +1,15 @@
 //! `ping`: checks that the helper can run modules on the host.
 
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 
 /// The `ping` module.
 pub struct Ping;
 
-static SPEC: Spec =
-    Spec::new("ping", "Returns `pong` if the host can run modules.").params(&[Param::str("data")
-        .default_str("pong")
-        .doc("Value to return; `crash` makes the module fail.")]);
+static SPEC: Spec = Spec::new("ping", "Returns `pong` if the host can run modules.")
+    .check(CheckSupport::Exact)
+    .params(&[Param::str("data").default_str("pong").doc("Value to return; `crash` makes the module fail.")]);
 
 impl Module for Ping {
     fn spec(&self) -> &'static Spec {

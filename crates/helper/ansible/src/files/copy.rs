@@ -13,7 +13,7 @@ pub(crate) mod single;
 mod tree;
 
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, files};
 use quorate_protocol::hash_from_hex;
 use quorate_value::{Value, to_json};
@@ -24,7 +24,7 @@ use std::path::Path;
 pub struct Copy;
 
 static SPEC: Spec = Spec::new("copy", "Copies files and directories to the host.")
-    .params(&[
+    .check(CheckSupport::Exact).params(&[
         Param::path("dest").required().doc("Destination path on the host. If it is a directory or ends in `/`, the file keeps its name."),
         Param::path("src").doc("File or directory to copy, on the controller unless `remote_src` is true. With a trailing `/`, only the content of the directory is copied."),
         Param::str("content").no_log_false().doc("Content of the file, instead of `src`."),
@@ -59,6 +59,7 @@ impl Module for Copy {
             return tree::copy_tree(args, ctx);
         }
         if args.bool("remote_src") {
+            ctx.end_if_tentative()?;
             return from_host(args, ctx);
         }
         let dest = args.text("dest");

@@ -11,7 +11,7 @@ mod times;
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, FileKind, WantedAttributes};
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_system::process::errno;
 use quorate_system::users;
@@ -28,7 +28,7 @@ static SPEC: Spec = Spec::new(
     "file",
     "Creates, changes or deletes a file, directory or link, and sets its attributes.",
 )
-.params(&[
+.check(CheckSupport::Exact).params(&[
     Param::path("path").required().aliases(&["dest", "name"]).doc("The path to manage."),
     Param::str("state").choices(&["absent", "directory", "file", "hard", "link", "touch"]).doc(
         "The type that the path should have. Default: its current type. If the path does not exist: `directory` with `recurse`, otherwise `file`.",
@@ -99,6 +99,9 @@ impl Module for FileModule {
             ctx,
         };
         let missing = if ctx.check { missing_accounts(args) } else { Vec::new() };
+        if !missing.is_empty() {
+            ctx.end_if_tentative()?;
+        }
         let done = match state {
             "absent" => task.remove(),
             "directory" => task.directory(),

@@ -4,7 +4,7 @@ use super::stat::{describe, names, permissions};
 use quorate_module::args::Args;
 use quorate_module::files::{Algorithm, parse_mode, permission_bits};
 use quorate_module::regex::{Regex, RegexFlags};
-use quorate_module::spec::{ConstValue, Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, ConstValue, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::glob::fnmatch;
 use quorate_system::process::errno;
@@ -17,7 +17,7 @@ use std::path::Path;
 /// The `find` module.
 pub struct Find;
 
-static SPEC: Spec = Spec::new("find", "Lists files by name, age, size, mode and content.").params(&[
+static SPEC: Spec = Spec::new("find", "Lists files by name, age, size, mode and content.").check(CheckSupport::Exact).params(&[
     Param::list("paths", ParamType::Path).required().aliases(&["name", "path"]).doc("Directories to search."),
     Param::list("patterns", ParamType::Str).aliases(&["pattern"]).default(ConstValue::List(&[])).doc("Names to find: shell patterns, or regular expressions with `use_regex`."),
     Param::list("excludes", ParamType::Str).aliases(&["exclude"]).doc("Names to leave out, in the same format as `patterns`."),

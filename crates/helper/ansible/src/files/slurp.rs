@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::process::{LARGEST_OUTPUT, errno};
 use std::fs::File;
@@ -11,20 +11,22 @@ use std::io::{ErrorKind, Read as _};
 /// The `slurp` module.
 pub struct Slurp;
 
-static SPEC: Spec = Spec::new("slurp", "Returns the content of a file on the host, in Base64.").params(&[
-    Param::path("src").required().aliases(&["path"]).doc("File to read."),
-    Param::bool("armor")
-        .newer()
-        .default_bool(true)
-        .doc("Returns the content in Base64. If false, returns it as text."),
-]);
+static SPEC: Spec = Spec::new("slurp", "Returns the content of a file on the host, in Base64.")
+    .check(CheckSupport::Exact)
+    .params(&[
+        Param::path("src").required().aliases(&["path"]).doc("File to read."),
+        Param::bool("armor")
+            .newer()
+            .default_bool(true)
+            .doc("Returns the content in Base64. If false, returns it as text."),
+    ]);
 
 impl Module for Slurp {
     fn spec(&self) -> &'static Spec {
         &SPEC
     }
 
-    fn run(&self, args: &Args, _: &Ctx) -> Result<Outcome, Failure> {
+    fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let path = args.text("src");
         let failed = |error: std::io::Error| {
             Failure::new(match error.kind() {
@@ -34,6 +36,10 @@ impl Module for Slurp {
                 _ => format!("Unable to slurp file: {}", errno(&error)),
             })
         };
+        // what is read from a pipe or a device is gone
+        if !std::path::Path::new(path).is_file() {
+            ctx.end_if_tentative()?;
+        }
         let file = File::open(path).map_err(failed)?;
         let limit = LARGEST_OUTPUT as u64;
         let mut size = file.metadata().map_err(failed)?.len();

@@ -2,7 +2,7 @@
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, Algorithm};
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::clock::seconds;
 use quorate_system::process::errno;
@@ -15,30 +15,32 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 /// The `stat` module.
 pub struct Stat;
 
-static SPEC: Spec = Spec::new("stat", "Returns the properties of a file, directory or link.").params(&[
-    Param::path("path").required().aliases(&["dest", "name"]).doc("Path of the file, directory or link."),
-    Param::bool("follow")
-        .default_bool(false)
-        .doc("Returns the properties of a link's target instead of those of the link."),
-    Param::bool("get_checksum").default_bool(true).doc("Computes the checksum of a regular file."),
-    Param::bool("get_mime")
-        .aliases(&["mime", "mime_type", "mime-type"])
-        .default_bool(true)
-        .doc("Gets the MIME type and the character set with the program `file`."),
-    Param::bool("get_attributes")
-        .aliases(&["attr", "attributes"])
-        .default_bool(true)
-        .doc("Gets the file system attributes (`lsattr`)."),
-    Param::bool("get_selinux_context")
-        .newer()
-        .default_bool(false)
-        .doc("Gets the SELinux label as a list: user, role, type and range."),
-    Param::str("checksum_algorithm")
-        .aliases(&["checksum", "checksum_algo"])
-        .choices(&["md5", "sha1", "sha224", "sha256", "sha384", "sha512"])
-        .default_str("sha1")
-        .doc("Algorithm of the checksum."),
-]);
+static SPEC: Spec = Spec::new("stat", "Returns the properties of a file, directory or link.")
+    .check(CheckSupport::Exact)
+    .params(&[
+        Param::path("path").required().aliases(&["dest", "name"]).doc("Path of the file, directory or link."),
+        Param::bool("follow")
+            .default_bool(false)
+            .doc("Returns the properties of a link's target instead of those of the link."),
+        Param::bool("get_checksum").default_bool(true).doc("Computes the checksum of a regular file."),
+        Param::bool("get_mime")
+            .aliases(&["mime", "mime_type", "mime-type"])
+            .default_bool(true)
+            .doc("Gets the MIME type and the character set with the program `file`."),
+        Param::bool("get_attributes")
+            .aliases(&["attr", "attributes"])
+            .default_bool(true)
+            .doc("Gets the file system attributes (`lsattr`)."),
+        Param::bool("get_selinux_context")
+            .newer()
+            .default_bool(false)
+            .doc("Gets the SELinux label as a list: user, role, type and range."),
+        Param::str("checksum_algorithm")
+            .aliases(&["checksum", "checksum_algo"])
+            .choices(&["md5", "sha1", "sha224", "sha256", "sha384", "sha512"])
+            .default_str("sha1")
+            .doc("Algorithm of the checksum."),
+    ]);
 
 impl Module for Stat {
     fn spec(&self) -> &'static Spec {

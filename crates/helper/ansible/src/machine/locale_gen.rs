@@ -2,7 +2,7 @@
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, WantedAttributes};
-use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_value::{Value, dict};
 use std::path::Path;
@@ -10,8 +10,10 @@ use std::path::Path;
 /// The `locale_gen` module.
 pub struct LocaleGen;
 
-static SPEC: Spec =
-    Spec::new("locale_gen", "Generates and removes locales.").collection("community.general").params(&[
+static SPEC: Spec = Spec::new("locale_gen", "Generates and removes locales.")
+    .collection("community.general")
+    .check(CheckSupport::Exact)
+    .params(&[
         Param::list("name", ParamType::Str).required().doc("The locales, such as `de_CH.UTF-8`."),
         Param::str("state")
             .choices(&["absent", "present"])

@@ -2,7 +2,7 @@
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, WantedAttributes};
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::process::Output;
 
@@ -11,6 +11,7 @@ pub struct Sysctl;
 
 static SPEC: Spec = Spec::new("sysctl", "Sets kernel parameters.")
     .collection("ansible.posix")
+    .check(CheckSupport::Exact)
     .params(&[
         Param::str("name")
             .operand()
@@ -66,6 +67,9 @@ impl Module for Sysctl {
         let kernel_changed = kernel_differs && args.bool("sysctl_set");
         // The file may be correct while the kernel has another value. With `reload`, the kernel gets the file's value.
         let stale = kernel_differs && args.bool("reload");
+        if ctx.which("sysctl").is_none() {
+            ctx.end_if_tentative()?;
+        }
         if !ctx.check {
             let program = ctx.program("sysctl")?;
             let call = |words: &[&str]| -> Result<Output, Failure> {

@@ -2,7 +2,7 @@
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, WantedAttributes};
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_value::Dict;
 use std::path::Path;
@@ -13,6 +13,7 @@ pub struct Timezone;
 static SPEC: Spec = Spec::new("timezone", "Sets the time zone.")
     .collection("community.general")
     .diff()
+    .check(CheckSupport::Exact)
     .params(&[
         Param::str("name").operand().doc("Time zone, such as `Europe/Berlin`."),
         Param::str("hwclock")

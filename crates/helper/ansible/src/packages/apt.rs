@@ -14,7 +14,7 @@ use crate::packages::apt_get::{self as apt, PackageSpec};
 use choose::{PackageSelection, select};
 use policy_rc_d::PolicyRcD;
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_system::process::Output;
 use quorate_value::{Dict, dict};
@@ -27,7 +27,7 @@ pub struct Apt;
 static SPEC: Spec = Spec::new("apt", "Installs, upgrades and removes packages of Debian and Ubuntu.")
     .visible_to_others()
     .diff()
-    .params(&[
+    .check(CheckSupport::Exact).params(&[
         Param::list("name", ParamType::Str).operand().aliases(&["package", "pkg"]).doc(
             "Packages: `foo`, `foo=1.2*`, `foo>=1.2`, `foo:arm64`, `foo*`; `*` with `state: latest` upgrades all.",
         ),
@@ -187,6 +187,7 @@ impl Task<'_> {
         if valid > 0 && time.saturating_add(valid) >= now as i64 {
             return Ok(PackageLists { updated: false, time });
         }
+        self.ctx.end_if_tentative()?;
         if self.ctx.check {
             return Ok(PackageLists { updated: true, time });
         }
@@ -222,6 +223,7 @@ impl Task<'_> {
     /// Runs apt's program with these arguments. The text for messages has an empty word for each [`Part::Word`] without
     /// an option, as in ansible-core.
     fn run_apt(&self, parts: Vec<Part>) -> Result<AptRun, Failure> {
+        self.ctx.end_if_tentative()?;
         let mut argv: Vec<String> = Vec::new();
         let mut shown: Vec<String> = Vec::new();
         for part in parts {
@@ -325,7 +327,7 @@ impl Task<'_> {
             let changed = !build || !run.changes_nothing();
             outcome = run.outcome(changed);
         }
-        if !build && !self.ctx.check {
+        if !build {
             self.mark_manual(&names)?;
         }
         Ok(outcome.with_all(cache.entries()))
@@ -337,6 +339,10 @@ impl Task<'_> {
         let automatic: Vec<&str> =
             names.iter().map(String::as_str).filter(|name| choose::is_automatic(&states, name)).collect();
         let Some(mark) = self.ctx.which("apt-mark").filter(|_| !automatic.is_empty()) else { return Ok(()) };
+        self.ctx.end_if_tentative()?;
+        if self.ctx.check {
+            return Ok(());
+        }
         let mut words = vec![mark.as_str(), "manual"];
         words.extend(automatic);
         let output = self.ctx.run(&apt::command(self.ctx, words))?;
@@ -454,6 +460,7 @@ impl Task<'_> {
         let mut packages = Vec::new();
         for file in files.split(',').map(str::trim).filter(|file| !file.is_empty()) {
             let path = if file.contains("://") {
+                self.ctx.end_if_tentative()?;
                 let download = crate::network::get_url::fetch_package(self.ctx, file, "deb")?;
                 let path = download.path().to_string_lossy().into_owned();
                 downloads.push(download);

@@ -3,7 +3,7 @@
 //! **Invariant:** a result never has a password.
 
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_value::{Dict, Value, dict, str_of};
 
@@ -12,6 +12,7 @@ pub struct Debconf;
 
 static SPEC: Spec = Spec::new("debconf", "Sets answers to the configuration questions of Debian packages.")
     .diff()
+    .check(CheckSupport::Exact)
     .params(&[
         Param::str("name").operand().required().aliases(&["pkg"]).doc("Name of the package."),
         Param::str("question")

@@ -6,7 +6,7 @@ pub(crate) mod table;
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, WantedAttributes};
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Diff, Failure, Module, Outcome};
 use quorate_system::users;
 use quorate_value::{Value, raw};
@@ -19,6 +19,7 @@ pub struct Cron;
 
 static SPEC: Spec = Spec::new("cron", "Manages jobs and variables of crontabs.")
     .diff()
+    .check(CheckSupport::Exact)
     .params(&[
         Param::str("name")
             .required()

@@ -6,7 +6,7 @@
 
 use super::{systemd_service, sysvinit};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, FailureKind, Module, Outcome};
 use quorate_system::facts::FactSource;
 use quorate_system::facts::service_manager::service_manager;
@@ -19,6 +19,7 @@ pub struct Service;
 static SPEC: Spec =
     Spec::new("service", "Starts, stops and enables services with the host's service manager.")
         .visible_to_others()
+        .check(CheckSupport::Exact)
         .params(&[
             Param::str("name").aliases(&["service", "unit"]).doc("Name of the service."),
             Param::str("state").choices(&["started", "stopped", "reloaded", "restarted"]).doc(

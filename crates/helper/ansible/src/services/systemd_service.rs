@@ -9,7 +9,7 @@
 
 use crate::services::systemd::{self, Systemctl, property};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_value::{Dict, Value};
 use std::time::{Duration, Instant};
@@ -23,6 +23,7 @@ pub struct SystemdService;
 static SPEC: Spec = Spec::new("systemd_service", "Starts, stops, enables and masks systemd units.")
     .aliases(&["systemd"])
     .visible_to_others()
+    .check(CheckSupport::Exact)
     .params(&[
         Param::str("name")
             .aliases(&["service", "unit"])
@@ -214,7 +215,11 @@ fn manage(manager: &Systemctl<'_>, ctx: &Ctx, unit: &str, request: Request<'_>) 
 
 fn reload(manager: &Systemctl<'_>, args: &Args, ctx: &Ctx) -> Result<(), Failure> {
     for (request, verb) in [("daemon_reload", "daemon-reload"), ("daemon_reexec", "daemon-reexec")] {
-        if !args.bool(request) || ctx.check {
+        if !args.bool(request) {
+            continue;
+        }
+        ctx.end_if_tentative()?;
+        if ctx.check {
             continue;
         }
         let output = manager.call(&[verb])?;

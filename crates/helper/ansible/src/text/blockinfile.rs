@@ -2,7 +2,7 @@
 
 use super::edit::{self, FileText};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
 
 use quorate_module::regex::{Regex, RegexFlags};
@@ -16,7 +16,7 @@ static SPEC: Spec = Spec::new(
     "blockinfile",
     "Inserts, updates or removes a block of lines in a text file, between two marker lines.",
 )
-.params(&[
+.check(CheckSupport::Exact).params(&[
     Param::path("path").required().aliases(&["dest", "destfile", "name"]).doc("The file to change."),
     Param::str("state")
         .choices(&["absent", "present"])
@@ -61,6 +61,7 @@ impl Module for BlockInFile {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
         if !exists && args.text("state") == "absent" {
+            ctx.end_if_tentative()?;
             if !ctx.check {
                 edit::make_parent(path)?;
             }

@@ -5,7 +5,7 @@
 
 use super::edit::{self, FileText};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, ParamType, Spec};
+use quorate_module::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, files};
 use quorate_value::encoding::Codec;
 use quorate_value::{Value, str_of};
@@ -19,6 +19,7 @@ pub struct IniFile;
 
 static SPEC: Spec = Spec::new("ini_file", "Sets or removes an option or a section of an INI file.")
     .collection("community.general")
+    .check(CheckSupport::Exact)
     .params(&[
         Param::path("path").required().aliases(&["dest"]).doc("The file to change."),
         Param::str("section")
@@ -85,8 +86,11 @@ impl Module for IniFile {
                 "Parameter 'value(s)' must be defined if state=present and allow_no_value=False.",
             ));
         }
-        if !exists && !ctx.check {
-            edit::make_parent(path)?;
+        if !exists {
+            ctx.end_if_tentative()?;
+            if !ctx.check {
+                edit::make_parent(path)?;
+            }
         }
         let text = FileText::read(path, exists, Codec::UTF_8)?;
         let change = Change::of(args);
@@ -104,7 +108,8 @@ impl Module for IniFile {
             if changed && !ctx.check { text.replace_at(&target, &target, &after, args, ctx)? } else { None };
         let mut outcome =
             Outcome::changed_if(changed).msg(msg).with("path", path).with("diff", Value::from(diff));
-        if !ctx.check && Path::new(path).exists() && args.wanted_attributes().apply(&target, ctx, None)? {
+        let has_attributes = (!ctx.check || ctx.is_tentative) && Path::new(path).exists();
+        if has_attributes && args.wanted_attributes().apply(&target, ctx, None)? {
             outcome.set_changed(true);
         }
         if let Some(copy) = backup {

@@ -2,7 +2,7 @@
 
 use super::edit::{self, FileText};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, newer};
 
 use quorate_module::regex::{Regex, RegexError, RegexFlags, RegexMatch};
@@ -13,7 +13,7 @@ use std::path::Path;
 pub struct LineInFile;
 
 static SPEC: Spec = Spec::new("lineinfile", "Adds, replaces or removes a line in a text file.")
-    .params(&[
+    .check(CheckSupport::Exact).params(&[
         Param::path("path").required().aliases(&["dest", "destfile", "name"]).doc("The file to change."),
         Param::str("state")
             .choices(&["absent", "present"])
@@ -270,6 +270,7 @@ fn finish(
     let backup = if changed && !ctx.check { text.replace(path, after, exists, args, ctx)? } else { None };
     let backup = backup.unwrap_or_default();
     if ctx.check && !exists {
+        ctx.end_if_tentative()?;
         return Ok(Outcome::changed_if(changed)
             .msg(msg)
             .with("backup", backup)

@@ -2,7 +2,7 @@
 
 use super::edit::{self, FileText};
 use quorate_module::args::Args;
-use quorate_module::spec::{Param, Spec};
+use quorate_module::spec::{CheckSupport, Param, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, newer};
 
 use quorate_module::regex::{Regex, RegexFlags};
@@ -13,6 +13,7 @@ use std::path::Path;
 pub struct Replace;
 
 static SPEC: Spec = Spec::new("replace", "Replaces every match of a regular expression in a text file.")
+    .check(CheckSupport::Exact)
     .params(&[
         Param::path("path").required().aliases(&["dest", "destfile", "name"]).doc("File to change."),
         Param::str("regexp")

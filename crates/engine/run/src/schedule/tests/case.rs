@@ -42,12 +42,21 @@ pub(super) enum Kind {
     WriteNext,
     /// Adds to a file of the host's machine.
     WriteFile,
-    /// Reads this file.
+    /// A command that adds to the file of the next host's machine.
+    WriteNextFile,
+    /// Reads the file of the host's machine.
     ReadFile,
     /// A lookup that changes state on the controller.
     WriteWorld,
     /// A lookup that reads this state.
     ReadWorld,
+}
+
+impl Kind {
+    /// Whether it changes a file or the controller, instead of a variable.
+    pub(super) fn changes_machines(self) -> bool {
+        matches!(self, Kind::WriteFile | Kind::WriteNextFile | Kind::WriteWorld)
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -202,6 +211,7 @@ impl Case {
     pub(super) fn change_machines(&self, spec: &Spec, host: usize, value: i64, state: &mut State) {
         match spec.kind {
             Kind::WriteFile => state.files[self.machines[host]] ^= value,
+            Kind::WriteNextFile => state.files[self.machines[(host + 1) % self.hosts()]] ^= value,
             Kind::WriteWorld => state.world ^= value,
             _ => {}
         }
@@ -212,7 +222,7 @@ impl Case {
         let next = (host + 1) % self.hosts();
         match spec.kind {
             Kind::WriteNext => next..next + 1,
-            Kind::WriteFile | Kind::WriteWorld => 0..0,
+            _ if spec.kind.changes_machines() => 0..0,
             _ if spec.once => batch.clone(),
             _ => host..host + 1,
         }
@@ -231,10 +241,25 @@ impl Writer {
     }
 
     fn task(&mut self) -> Spec {
-        use Kind::{Read, ReadFile, ReadWorld, Write, WriteFile, WriteNext, WriteWorld};
+        use Kind::{Read, ReadFile, ReadWorld, Write, WriteFile, WriteNext, WriteNextFile, WriteWorld};
         let kinds = [
-            Write, Write, Write, Read, Read, Read, WriteNext, WriteFile, WriteFile, WriteFile, ReadFile,
-            ReadFile, WriteWorld, ReadWorld,
+            Write,
+            Write,
+            Write,
+            Read,
+            Read,
+            Read,
+            WriteNext,
+            WriteFile,
+            WriteFile,
+            WriteFile,
+            ReadFile,
+            ReadFile,
+            ReadFile,
+            WriteNextFile,
+            WriteNextFile,
+            WriteWorld,
+            ReadWorld,
         ];
         let dice = &mut self.dice;
         self.tasks += 1;

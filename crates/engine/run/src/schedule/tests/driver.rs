@@ -1,10 +1,11 @@
 //! Runs a case with the scheduler, and chooses at random which task of which host continues.
 //!
 //! A task is evaluated, sends its job, runs on its machine, and is reported. One that is sent ahead does all but the last
-//! before its turn, if the job before it succeeds: as `run::ahead` and the helper do it.
+//! before its turn, if the job before it succeeds, and unless it is tentative and has something to change: as `run::ahead`
+//! and the helper do it.
 
 use super::case::{Block, Case, Dice, Item, Kind, Seen, Spec, State};
-use crate::ahead;
+use crate::ahead::{self, Allowed, Sent};
 use crate::machines::Machines;
 use crate::notify::{self, HandlerIndex};
 use crate::outbox::Outbox;
@@ -16,7 +17,7 @@ use quorate_playbook::program::steps::{StepContext, implicit_step};
 use quorate_playbook::program::{BlockId, Program, Slot, SlotContent, Step, StepId};
 use quorate_report::{Event, Status};
 use quorate_value::{Dict, Span, Value};
-use quorate_vars::{BatchProgress, HostVars, PlayVars, Position, TaskView};
+use quorate_vars::{BatchProgress, HostVars, PlayVars, Position, TaskView, Unknown};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
@@ -27,6 +28,8 @@ const VARIABLE: &str = "value";
 #[derive(Debug, Default)]
 pub(super) struct Pipelining {
     pub(super) jobs_ahead: usize,
+    /// Tentative jobs whose results were used.
+    pub(super) tentative: usize,
     pub(super) deferred: usize,
     pub(super) withdrawn: usize,
 }
@@ -108,7 +111,11 @@ impl<'a> Compiler<'a> {
     }
 
     fn step(&mut self, spec: &'a Spec, own_block: Option<BlockId>) -> Arc<Step> {
-        let module = if spec.includes.is_empty() { "stat" } else { "include_tasks" };
+        let module = match spec.kind {
+            _ if !spec.includes.is_empty() => "include_tasks",
+            Kind::WriteNextFile => "command",
+            _ => "stat",
+        };
         let mut task = Task::plain(&spec.name(), module, Dict::new(), Span::default());
         let keywords = [
             (InheritedKeyword::RunOnce, spec.once),
@@ -119,8 +126,7 @@ impl<'a> Compiler<'a> {
         for (keyword, _) in keywords.into_iter().filter(|(_, is_set)| *is_set) {
             task.keywords.set(keyword, Value::Bool(true));
         }
-        task.register =
-            (!matches!(spec.kind, Kind::WriteFile | Kind::WriteWorld)).then(|| Value::from(VARIABLE));
+        task.register = (!spec.kind.changes_machines()).then(|| Value::from(VARIABLE));
         task.listen = spec.listens.iter().copied().map(Value::from).collect();
         self.specs.insert(spec.name(), spec);
         implicit_step(task, &Arc::new(StepContext { own_block, ..StepContext::default() }), Vec::new())
@@ -162,8 +168,9 @@ struct Running<'a> {
     step: Arc<Step>,
     at: usize,
     has_turn: bool,
-    /// The variables that the tasks before it will set.
-    unknown: Vec<String>,
+    allowed: Allowed,
+    /// What the tasks before it will change.
+    unknown: Unknown,
     stage: Stage,
 }
 
@@ -231,7 +238,8 @@ impl<'a, 'b> Batch<'a, 'b> {
                 Stage::Evaluated(seen) => self.send(index, nth, seen),
                 Stage::Sent(seen) => self.run_job(index, nth, &seen),
                 Stage::Ran(value) => self.finish(index, value),
-                Stage::Parked | Stage::Deferred => unreachable!("they cannot continue"),
+                Stage::Deferred => self.begin_again(index),
+                Stage::Parked => unreachable!("it cannot continue"),
             }
         }
         self.report_up_to(usize::MAX);
@@ -244,8 +252,8 @@ impl<'a, 'b> Batch<'a, 'b> {
         match queue[nth].stage {
             Stage::New | Stage::Evaluated(_) => true,
             Stage::Sent(_) => queue.range(..nth).all(|before| matches!(before.stage, Stage::Ran(_))),
-            Stage::Ran(_) => queue[nth].has_turn,
-            Stage::Parked | Stage::Deferred => false,
+            Stage::Ran(_) | Stage::Deferred => queue[nth].has_turn,
+            Stage::Parked => false,
         }
     }
 
@@ -259,9 +267,9 @@ impl<'a, 'b> Batch<'a, 'b> {
         match action {
             Action::Start { host, step, at, .. } => {
                 assert!(self.queues[host].is_empty(), "a task begins beside others of its host");
-                self.add(host, step, at, true);
+                self.add(host, step, at, None);
             }
-            Action::StartAhead { host, step, at, .. } => self.add(host, step, at, false),
+            Action::StartAhead { host, step, at, allowed } => self.add(host, step, at, Some(allowed)),
             Action::BeginTurn { host, step, .. } => {
                 let task = &mut self.queues[host][0];
                 assert_eq!(
@@ -269,15 +277,17 @@ impl<'a, 'b> Batch<'a, 'b> {
                     "tasks have their turns in the order in which they were sent"
                 );
                 task.has_turn = true;
-                if matches!(task.stage, Stage::Deferred) {
-                    task.stage = Stage::New;
-                    self.play.pipelining.deferred += 1;
-                }
             }
-            Action::Withdraw { host } => {
-                self.play.pipelining.withdrawn +=
-                    self.queues[host].iter().filter(|task| !task.has_turn).count();
-                self.queues[host].retain(|task| task.has_turn);
+            Action::Withdraw { host, kept } => {
+                let queue = &mut self.queues[host];
+                let kept = kept + queue.iter().filter(|task| task.has_turn).count();
+                for task in queue.drain(kept..) {
+                    let has_run = matches!(task.stage, Stage::Ran(_)) && task.allowed == Allowed::Change;
+                    let is_skipped =
+                        self.play.case.status(task.spec, self.hosts.start + host) == Status::Skipped;
+                    assert!(!has_run || is_skipped, "a task is discarded after it has run");
+                    self.play.pipelining.withdrawn += 1;
+                }
             }
             Action::Reached(lowest) => self.progress.reach(lowest),
             Action::Resume { host } => self.queues[host][0].stage = Stage::New,
@@ -296,11 +306,30 @@ impl<'a, 'b> Batch<'a, 'b> {
         }
     }
 
-    fn add(&mut self, index: usize, step: Arc<Step>, at: usize, has_turn: bool) {
+    fn add(&mut self, index: usize, step: Arc<Step>, at: usize, ahead: Option<Allowed>) {
         let spec = self.compiler.specs[&step.title()];
-        let unknown =
-            self.queues[index].iter().flat_map(|before| ahead::variables_set_by(&before.step)).collect();
-        self.queues[index].push_back(Running { spec, step, at, has_turn, unknown, stage: Stage::New });
+        let before = self.queues[index].iter().map(|task| ahead::unknown_after(&task.step, false));
+        let unknown = before.fold(Unknown::default(), |all, one| all.and(&one));
+        let (has_turn, allowed) = (ahead.is_none(), ahead.unwrap_or(Allowed::Change));
+        self.queues[index].push_back(Running {
+            spec,
+            step,
+            at,
+            has_turn,
+            allowed,
+            unknown,
+            stage: Stage::New,
+        });
+    }
+
+    fn begin_again(&mut self, index: usize) {
+        self.play.pipelining.deferred += 1;
+        self.tell(Input::Deferred { host: index });
+        self.queues[index][0].stage = Stage::New;
+    }
+
+    fn status(&self, index: usize, nth: usize) -> Status {
+        self.play.case.status(self.queues[index][nth].spec, self.hosts.start + index)
     }
 
     fn read_includes(&mut self) -> Included {
@@ -316,14 +345,19 @@ impl<'a, 'b> Batch<'a, 'b> {
 
     /// Evaluates a task. If it reads too early, it is parked or deferred instead.
     fn evaluate(&mut self, index: usize, nth: usize) {
+        let is_skipped = self.status(index, nth) == Status::Skipped;
         let task = &mut self.queues[index][nth];
+        if task.has_turn {
+            task.allowed = Allowed::Change;
+        }
         let position = Some(Position { at: task.at, progress: self.progress.clone() });
         let view = if task.has_turn {
             TaskView::current(position)
         } else {
             TaskView::ahead(task.unknown.clone(), position)
         };
-        let is_early = (task.spec.reads_own && view.hides(VARIABLE))
+        let is_early = (task.allowed == Allowed::Nothing && !is_skipped)
+            || (task.spec.reads_own && view.hides(VARIABLE))
             || match task.spec.kind {
                 Kind::Read => view.hides("hostvars"),
                 Kind::WriteWorld | Kind::ReadWorld => view.before_world(),
@@ -351,16 +385,31 @@ impl<'a, 'b> Batch<'a, 'b> {
     }
 
     fn send(&mut self, index: usize, nth: usize, seen: Seen) {
+        let jobs = usize::from(self.status(index, nth) != Status::Skipped);
         let task = &mut self.queues[index][nth];
         task.stage = Stage::Sent(seen);
         if !matches!(task.spec.kind, Kind::WriteWorld | Kind::ReadWorld) {
+            let sent = Sent { jobs, is_tentative: task.allowed == Allowed::Tentative };
             let step = task.step.clone();
-            self.tell(Input::Sent { host: index, step });
+            self.tell(Input::Sent { host: index, step, sent });
         }
         self.defer_after_failure(index);
     }
 
+    /// Whether the job of a task changes anything, or fails.
+    fn has_effect(&self, index: usize, nth: usize) -> bool {
+        match self.status(index, nth) {
+            Status::Skipped => false,
+            Status::Ok => self.queues[index][nth].spec.kind.changes_machines(),
+            Status::Changed | Status::Failed | Status::Unreachable => true,
+        }
+    }
+
     fn run_job(&mut self, index: usize, nth: usize, seen: &Seen) {
+        if self.queues[index][nth].allowed == Allowed::Tentative && self.has_effect(index, nth) {
+            self.queues[index].range_mut(nth..).for_each(|task| task.stage = Stage::Deferred);
+            return;
+        }
         let (case, host) = (self.play.case, self.hosts.start + index);
         let task = &mut self.queues[index][nth];
         let value = task.spec.value(host, seen, self.play.state.files[case.machines[host]]);
@@ -376,7 +425,10 @@ impl<'a, 'b> Batch<'a, 'b> {
     fn defer_after_failure(&mut self, index: usize) {
         let status = |task: &Running<'_>| self.play.case.status(task.spec, self.hosts.start + index);
         let has_failed = |task: &Running<'_>| {
-            matches!((&task.stage, status(task)), (Stage::Ran(_), Status::Failed | Status::Unreachable))
+            matches!(
+                (&task.stage, status(task)),
+                (Stage::Ran(_), Status::Failed | Status::Unreachable) | (Stage::Deferred, _)
+            )
         };
         if let Some(failed) = self.queues[index].iter().position(has_failed) {
             self.queues[index].range_mut(failed + 1..).for_each(|task| task.stage = Stage::Deferred);
@@ -384,9 +436,16 @@ impl<'a, 'b> Batch<'a, 'b> {
     }
 
     fn finish(&mut self, index: usize, value: i64) {
-        let Running { spec, step, at, .. } = self.queues[index].pop_front().unwrap();
+        let has_effect = self.has_effect(index, 0);
+        let Running { spec, step, at, allowed, .. } = self.queues[index].pop_front().unwrap();
         let (case, host) = (self.play.case, self.hosts.start + index);
         let status = case.status(spec, host);
+        self.play.pipelining.tentative += usize::from(allowed == Allowed::Tentative && status == Status::Ok);
+        if has_effect
+            || (status != Status::Skipped && !ahead::has_changed_nothing(&step, false, &Dict::new()))
+        {
+            self.tell(Input::Changed { host: index });
+        }
         let before = self.play.values(None);
         for changed in case.changed_by(spec, host, &self.hosts).filter(|_| status != Status::Skipped) {
             let vars = &mut self.play.variables[changed];

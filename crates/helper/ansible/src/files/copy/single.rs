@@ -141,6 +141,7 @@ pub(super) fn copy_file(
     if files::has_content(&settings.dest, &hash, source.size()) {
         return set_attributes(settings, ctx);
     }
+    ctx.end_if_tentative()?;
     let difference = if ctx.diff {
         let before = DiffSide::of_file(&given_dest, ctx.largest_diff);
         Some(diff::of_content(before, &given_dest, source.diff_side(ctx)?, &settings.after_header))

@@ -39,6 +39,9 @@ pub(super) fn select(ctx: &Ctx, args: &Args, specs: &[PackageSpec]) -> Result<Pa
     }
     let installed = DpkgDatabase::read(ctx)?;
     let specs = expand(ctx, specs)?;
+    if specs.iter().any(|spec| version_of(&installed, &spec.name).is_none()) {
+        ctx.end_if_tentative()?;
+    }
     let latest = args.text("state") == "latest";
     let release = args.nonempty("default_release");
     let unclear: Vec<&str> = specs
