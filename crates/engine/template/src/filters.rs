@@ -19,7 +19,7 @@ mod url;
 mod utils;
 mod value_set;
 
-pub(crate) use collection::cartesian;
+pub(crate) use collection::{cartesian, pair_with_elements};
 pub use hashing::{password_hashed, salt_length};
 pub(crate) use jinja_text::check_replaced_size;
 pub(crate) use protomatter::tags;

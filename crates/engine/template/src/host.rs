@@ -164,6 +164,17 @@ pub trait Surroundings {
         None
     }
 
+    /// Called if the result of the whole rendering is `base` [joined](Value::joined) with `more`. If this returns true, the
+    /// caller joins them, and the rendering returns `base`.
+    fn joins_later(&self, _base: &Value, _more: &Value) -> bool {
+        false
+    }
+
+    /// Called for each round of a loop. An error ends a rendering that is about to exhaust the memory.
+    fn check_memory(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Runs a filter or a test that [`crate::more_plugins`] has found. The input is the first term.
     fn plugin(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
         let _ = (kind, call, caller);

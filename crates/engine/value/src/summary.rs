@@ -5,6 +5,7 @@
 //! **Invariant:** a part that occurs several times counts each time, as it does when the value is written as text.
 
 use crate::{Key, Memo, Value};
+use std::sync::Arc;
 
 /// The longest text, and the most text in a value that is written, in bytes.
 pub const MAX_TEXT: usize = 256 << 20;
@@ -128,14 +129,23 @@ impl Value {
 
     /// A list with the items of both lists, or a mapping with the entries of both mappings, of which those of `more` win.
     /// Its summary is known without a walk, so a value that grows step by step is not walked at each step.
-    pub fn joined(&self, more: &Value) -> Option<Value> {
-        let mut replaced = Summary::default();
+    /// It is not copied either, unless another value shares it.
+    pub fn joined(self, more: &Value) -> Option<Value> {
+        let (sum, mut replaced) = (self.summary().plus(more.summary()), Summary::default());
         let (joined, length) = match (self, more) {
             (Value::List(items), Value::List(more)) => {
-                (Value::list([&items[..], &more[..]].concat()), items.len() + more.len())
+                let with_room = |shared: Arc<Vec<Value>>| {
+                    let mut copy = Vec::with_capacity(shared.len() + more.len());
+                    copy.extend_from_slice(&shared);
+                    copy
+                };
+                let mut all = Arc::try_unwrap(items).unwrap_or_else(with_room);
+                all.extend_from_slice(more);
+                let length = all.len();
+                (Value::list(all), length)
             }
             (Value::Dict(entries), Value::Dict(more)) => {
-                let mut all = (**entries).clone();
+                let mut all = Arc::unwrap_or_clone(entries);
                 for (key, value) in more.iter() {
                     if let Some(old) = all.insert(key.clone(), value.clone()) {
                         replaced = replaced.plus(Summary::of_part(Some(key), &old));
@@ -147,7 +157,6 @@ impl Value {
             _ => return None,
         };
 
-        let sum = self.summary().plus(more.summary());
         // a kind cannot be subtracted, and neither can anything from a sum that has overflowed
         if replaced.is_plain() && sum.least_size() < usize::MAX {
             let summary =

@@ -10,6 +10,7 @@ pub mod job;
 mod levels;
 mod lookups;
 mod magic;
+pub mod memory;
 mod own_plugins;
 mod password;
 mod plugins;

@@ -1,6 +1,7 @@
 //! Renders templates with the variables of a task. Only this module gives templates access to the controller's files
 //! and environment.
 
+use super::memory::MemoryWatch;
 use super::{TaskScope, lookups, specified};
 use quorate_playbook::settings::Settings;
 use quorate_playbook::settings::release::Change;
@@ -38,6 +39,11 @@ struct Controller<'a> {
     has_undefined_part: Cell<bool>,
     /// The first template whose result may be another one in an older dialect.
     may_differ: Cell<Option<Span>>,
+    memory: Cell<MemoryWatch>,
+    /// The list or mapping that the caller can extend itself.
+    base: Option<&'a Value>,
+    /// What the result adds to it.
+    added: Cell<Option<Value>>,
 }
 
 /// Why a vaulted value cannot be decrypted, with the message of ansible-core.
@@ -73,6 +79,23 @@ impl Surroundings for Controller<'_> {
 
     fn earlier_results(&self) -> Option<&quorate_template::EarlierResults> {
         self.scope.earlier_results.as_deref().filter(|_| !self.is_trial)
+    }
+
+    fn joins_later(&self, base: &Value, more: &Value) -> bool {
+        let is_same = match (self.base, base) {
+            (Some(Value::List(own)), Value::List(items)) => Arc::ptr_eq(own, items),
+            (Some(Value::Dict(own)), Value::Dict(entries)) => Arc::ptr_eq(own, entries),
+            _ => false,
+        };
+        self.added.set(is_same.then(|| more.clone()));
+        is_same
+    }
+
+    fn check_memory(&self) -> Result<()> {
+        let mut watch = self.memory.get();
+        let checked = watch.check();
+        self.memory.set(watch);
+        checked.map_err(|why| Error::runtime(why.to_string()))
     }
 
     fn plugin(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
@@ -299,6 +322,9 @@ impl<'a> Controller<'a> {
             has_read_result: Cell::new(false),
             has_undefined_part: Cell::new(false),
             may_differ: Cell::new(None),
+            memory: Cell::default(),
+            base: None,
+            added: Cell::new(None),
         }
     }
 
@@ -389,7 +415,19 @@ pub fn value(scope: &TaskScope, value: &Value) -> Result<Value> {
     }
 }
 
-/// The same for a description of a task that does not run. Lookups that run programs or write files fail.
+/// The same for a template that may extend `base`, as `all + [item]` does. Then it returns `base`, and what the caller
+/// has to join to it. It gives no warnings about other releases of ansible-core.
+pub fn extension(scope: &TaskScope, written: &Value, base: &Value) -> Result<(Value, Option<Value>)> {
+    // older releases print a result, and read it again
+    if scope.dialect() != Dialect::Current || written.as_text().is_none_or(Str::is_secret) {
+        return Ok((value(scope, written)?, None));
+    }
+    let world = Controller { base: Some(base), ..Controller::new(scope) };
+    let result = world.render(Dialect::Current, |engine, context| engine.render_value(written, context))?;
+    Ok((result, world.added.take()))
+}
+
+/// Renders a value for a description of a task that does not run. Lookups that run programs or write files fail.
 pub fn without_effects(scope: &TaskScope, value: &Value) -> Result<Value> {
     Controller::trial(scope, None)
         .render(scope.dialect(), |engine, context| engine.render_value(value, context))

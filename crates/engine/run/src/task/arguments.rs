@@ -199,7 +199,11 @@ impl TaskExecution<'_> {
             if first_error.as_ref().is_some_and(|(first, _)| **first < *name) {
                 continue;
             }
-            match render::value(scope, value) {
+            let rendered = match self.additions {
+                Some(additions) => additions.render(scope, &key, value),
+                None => render::value(scope, value),
+            };
+            match rendered {
                 Ok(Value::Omit) => drop(out.remove_key(&key)),
                 Ok(rendered) => {
                     // these two only keep their arguments, whose shared parts take no further memory

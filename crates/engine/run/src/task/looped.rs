@@ -2,9 +2,10 @@
 //!
 //! Source: "Loops" of Ansible's documentation.
 
-use super::set_values::SetValues;
+use super::set_values::{Additions, SetValues};
 use super::stream::ItemStream;
 use super::*;
+use quorate_vars::memory::MemoryWatch;
 use std::collections::HashMap;
 
 /// From this item on, the items of a loop share the results of variables. The earlier ones render everything, and so give
@@ -242,10 +243,18 @@ impl TaskExecution<'_> {
             }
         }
 
-        let mut totals = Totals::default();
+        let (mut totals, mut memory) = (Totals::default(), MemoryWatch::default());
+        let additions = self.may_extend_in_place(&scope).then(Additions::default);
         for (index, item) in items.iter().enumerate() {
             if index == FIRST_SHARING_ITEM {
                 scope.earlier_results = Some(Arc::default());
+            }
+            if let Err(why) = memory.check() {
+                if let Some(stream) = &mut stream {
+                    stream.discard().await;
+                }
+                let failure = loop_failure(why.to_string(), self.step.task.span);
+                return self.finish_single(&scope, self.failed(&scope, failure)).await;
             }
             if index > 0
                 && let Err(failure) = pause(looped.pause).await
@@ -254,13 +263,23 @@ impl TaskExecution<'_> {
             }
             let locals = looped.locals(index);
             scope.locals.update(&locals);
-            let execution = TaskExecution { nth: index, earlier: &totals.results, ..*self };
+            let additions = additions.as_ref().filter(|_| totals.set_values.is_full());
+            let execution = TaskExecution { nth: index, earlier: &totals.results, additions, ..*self };
             let attempt = match &mut stream {
                 Some(stream) => stream.next(index, &scope, totals.has_run).await,
                 None => Some(execution.item(scope.fork()).await),
             };
             let is_withdrawn = self.pipelined.is_some_and(PipelinedTask::is_withdrawn);
             let Some(mut attempt) = attempt.filter(|_| !is_withdrawn) else { break };
+            if let Some(additions) = additions {
+                attempt.result.remove("ansible_facts");
+                totals.set_values.join(
+                    additions,
+                    &mut attempt.effects,
+                    &mut totals.effects,
+                    &mut scope.locals,
+                );
+            }
             execution.record_item(&attempt);
             let breaks = execution.breaks(&scope, &locals, &mut attempt).await;
             self.finish_item(&mut scope, item, &locals, attempt, &mut totals).await;
@@ -279,6 +298,17 @@ impl TaskExecution<'_> {
             }
         }
         self.finish_loop(scope, &looped, totals).await
+    }
+
+    /// Whether the facts in the result of an item are neither shown nor kept, if the loop sets many values.
+    fn may_extend_in_place(&self, scope: &TaskScope) -> bool {
+        let shared = &self.run.shared;
+        Additions::are_possible(self.step)
+            && shared.plugins.own.action(&self.step.task.action.written).is_none()
+            && shared.options.verbosity == 0
+            && self.run.forecast.get().is_none()
+            && !self.has_own_result
+            && !self.no_log(scope)
     }
 
     /// Records that an item of a command has finished. The journal gets a result only for the whole loop.

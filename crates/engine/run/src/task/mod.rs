@@ -107,8 +107,18 @@ pub async fn run(
         scope.locals.insert("ansible_failed_result", result);
     }
     let has_own_result = own_result::is_visible(&scope, &step.task);
-    let execution =
-        TaskExecution { run, play, host, step, emit, pipelined, nth: 0, earlier: &[], has_own_result };
+    let execution = TaskExecution {
+        run,
+        play,
+        host,
+        step,
+        emit,
+        pipelined,
+        nth: 0,
+        earlier: &[],
+        additions: None,
+        has_own_result,
+    };
     if let Some(failure) = unresolved_module {
         // a task with a false condition is skipped, even if its module does not exist
         let attempt = match execution.first_false(&scope) {
@@ -159,6 +169,8 @@ struct TaskExecution<'a> {
     nth: usize,
     /// The results of the items before it.
     earlier: &'a [Value],
+    /// Set for an item that may leave it to the loop to extend a variable.
+    additions: Option<&'a set_values::Additions>,
     /// Whether expressions get the variable `_task`.
     has_own_result: bool,
 }

@@ -1,14 +1,69 @@
-//! Bounds the memory of `set_fact` in a loop. A list that each item extends would otherwise be kept once for each item.
+//! Bounds the memory and the time of `set_fact` in a loop. A list that each item extends would otherwise be copied and
+//! kept once for each item.
 //!
-//! **Invariant:** after the loop, each variable has the value of the last item that set it.
+//! **Invariant:** after each item, a variable has the value of the last item that set it.
 
+use quorate_playbook::program::Step;
 use quorate_report::outcome::PlayEffect;
-use quorate_value::Value;
+use quorate_value::{Dict, Key, Value};
+use quorate_vars::{TaskScope, render};
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// How many values the items of a loop can set before their own copies are dropped.
 const MAX_VALUES: usize = 100_000;
+
+/// What an item adds to the variables that the item before has set. Until [`SetValues::join`], it has their old values.
+#[derive(Default)]
+pub(super) struct Additions(Mutex<Dict>);
+
+impl Additions {
+    /// Whether a step is a `set_fact` of which nothing reads the new values before the item has ended.
+    pub(super) fn are_possible(step: &Step) -> bool {
+        const ALLOWED: &[&str] = &[
+            "any_errors_fatal",
+            "become",
+            "become_method",
+            "become_user",
+            "check_mode",
+            "collections",
+            "connection",
+            "delegate_facts",
+            "delegate_to",
+            "environment",
+            "extended",
+            "extended_allitems",
+            "ignore_errors",
+            "index_var",
+            "label",
+            "loop",
+            "name",
+            "remote_user",
+            "run_once",
+            "tags",
+            "vars",
+            "when",
+        ];
+        step.module() == "set_fact" && step.keyword_names().all(|name| ALLOWED.contains(&name))
+    }
+
+    /// Renders the new value of a variable.
+    pub(super) fn render(
+        &self,
+        scope: &TaskScope,
+        name: &Key,
+        written: &Value,
+    ) -> quorate_template::Result<Value> {
+        let Some(base) = scope.locals.get_key(name) else { return render::value(scope, written) };
+        let (value, more) = render::extension(scope, written, base)?;
+        let mut added = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match more {
+            Some(more) => added.insert(name.clone(), more),
+            None => added.remove_key(name),
+        };
+        Ok(value)
+    }
+}
 
 /// What the items of a loop have set so far.
 #[derive(Default)]
@@ -43,8 +98,34 @@ impl SetValues {
         }
     }
 
-    fn is_full(&self) -> bool {
+    /// Whether the loop has set too many values to keep those of each item.
+    pub(super) fn is_full(&self) -> bool {
         self.count > MAX_VALUES
+    }
+
+    /// Completes the `effects` of an item, and the `locals` of the next one. The old values are taken from these and from
+    /// the `earlier` effects first, so that they grow in place.
+    pub(super) fn join(
+        &self,
+        additions: &Additions,
+        effects: &mut [PlayEffect],
+        earlier: &mut [PlayEffect],
+        locals: &mut Dict,
+    ) {
+        let added = std::mem::take(&mut *additions.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let [PlayEffect::Set { host, vars, cacheable }] = effects else { return };
+        for (key, more) in &added {
+            let Some((name, value)) = key.as_str().and_then(|name| Some((name, vars.get_mut(name)?))) else {
+                continue;
+            };
+            let last = self.last_effect.get(&(host.clone(), *cacheable, name.to_owned()));
+            if let Some(PlayEffect::Set { vars, .. }) = last.and_then(|index| earlier.get_mut(*index)) {
+                vars.remove(name);
+            }
+            locals.remove(name);
+            *value = std::mem::take(value).joined(more).unwrap_or_default();
+            locals.insert(name, value.clone());
+        }
     }
 
     /// Removes the variables that this effect sets again from the `earlier` ones, to which it is added next.

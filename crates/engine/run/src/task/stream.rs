@@ -131,7 +131,7 @@ impl<'a> ItemStream<'a> {
     }
 
     /// Ends the items that were sent ahead. They are not cancelled, since one may be writing to the connection.
-    async fn discard(&mut self) {
+    pub(super) async fn discard(&mut self) {
         if !self.running.is_empty() {
             self.window.shrink();
         }

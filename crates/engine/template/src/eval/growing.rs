@@ -37,7 +37,7 @@ impl Vm<'_> {
         };
         super::check_size(list.len() + more.len(), super::MAX_ITEMS)?;
         let more = self.finished_early(&V::list(more.items(self)?));
-        Ok(more.and_then(|more| base.joined(&more)).as_ref().map(V::from_finished))
+        Ok(more.and_then(|more| self.joined(base, &more)))
     }
 
     /// `mapping | combine(more)`. The filter gets only those entries that it may replace. `None` if it needs all.
@@ -58,7 +58,16 @@ impl Vm<'_> {
         // an entry that is `omit` is missing here, and would keep its old value
         let part =
             self.finished_early(&part).filter(|part| part.as_dict().is_some_and(|it| it.len() == keys.len()));
-        Ok(part.and_then(|part| base.joined(&part)).as_ref().map(V::from_finished))
+        Ok(part.and_then(|part| self.joined(base, &part)))
+    }
+
+    fn joined(&self, base: Value, more: &Value) -> Option<V> {
+        // a secret marks the whole result
+        let is_plain = !self.has_read_secret() && more.summary().is_plain();
+        if is_plain && self.ctx.world.joins_later(&base, more) {
+            return Some(V::from_finished(&base));
+        }
+        base.joined(more).as_ref().map(V::from_finished)
     }
 
     /// Finishes a part of the result. A secret in it counts as read only when the whole is finished, as without this step.

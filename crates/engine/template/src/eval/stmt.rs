@@ -263,6 +263,7 @@ impl Vm<'_> {
         let mut scope = Env::inside(env);
         if !definition.uses_loop {
             for item in items {
+                self.ctx.world.check_memory()?;
                 if !scope.clear_if_unshared() {
                     scope = Env::inside(env);
                 }
@@ -279,6 +280,7 @@ impl Vm<'_> {
         let looping = V::Native(Rc::new(NativeObject::Loop(Rc::clone(&state))));
         let name: Arc<str> = Arc::from("loop");
         for (index, item) in state.items.iter().enumerate() {
+            self.ctx.world.check_memory()?;
             if !scope.clear_if_unshared() {
                 scope = Env::inside(env);
             }

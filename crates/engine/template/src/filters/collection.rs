@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::eval::{ArgValues, Vm, check_parts, count_up_to};
 use crate::methods::integer_argument;
 use crate::ops;
-use crate::rt::{Map, V};
+use crate::rt::{List, Map, V};
 use indexmap::IndexMap;
 use quorate_value::{Key, Str};
 use std::cmp::Ordering;
@@ -467,7 +467,7 @@ fn subelements(vm: &Vm, args: ArgValues) -> Result<V> {
         list @ (V::List(_) | V::Tuple(_)) => vm.iterate(&list)?,
         _ => return Err(Error::runtime("subelements must be a list or a string")),
     };
-    let mut out = Vec::new();
+    let mut lists = Vec::new();
     for item in items {
         let mut values = item.clone();
         for part in &path {
@@ -504,10 +504,20 @@ fn subelements(vm: &Vm, args: ArgValues) -> Result<V> {
                 vm.to_repr(&values)?
             )));
         };
-        check_parts(out.len() + list.len())?;
-        for value in list.items(vm)? {
-            out.push(V::pair(item.clone(), value));
+        lists.push((item, Rc::clone(list)));
+    }
+    pair_with_elements(vm, &lists, V::pair).map(V::list)
+}
+
+/// Pairs each value with the elements of its list. These are counted first, since a pair takes far more memory.
+pub(crate) fn pair_with_elements(vm: &Vm, lists: &[(V, Rc<List>)], pair: fn(V, V) -> V) -> Result<Vec<V>> {
+    check_parts(lists.iter().map(|(_, list)| list.len()).sum())?;
+    let mut out = Vec::new();
+    for (value, list) in lists {
+        for element in list.items(vm)? {
+            vm.ctx.world.check_memory()?;
+            out.push(pair(value.clone(), element));
         }
     }
-    Ok(V::list(out))
+    Ok(out)
 }

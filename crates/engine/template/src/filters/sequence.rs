@@ -312,6 +312,7 @@ fn map(vm: &Vm, mut args: ArgValues) -> Result<V> {
     };
     let (mut out, mut new_text) = (Vec::new(), 0);
     for item in vm.iterate(&args.pos[0])? {
+        vm.ctx.world.check_memory()?;
         let mapped = mapper.apply(vm, item)?;
         // the items may share one text, and each result may be a copy of it
         let text =

@@ -2,8 +2,8 @@
 
 use crate::dialect::OlderRule;
 use crate::error::{Error, Result};
-use crate::eval::{Frame, Vm};
-use crate::filters::{cartesian, number::parse_int};
+use crate::eval::{Frame, Vm, check_parts};
+use crate::filters::{cartesian, number::parse_int, pair_with_elements};
 use crate::ops;
 use crate::python_regex::{self, PatternFlags};
 use crate::random::Random;
@@ -69,11 +69,17 @@ fn one_level(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
     let mut out = Vec::new();
     for term in terms {
         match term {
-            V::List(_) | V::Tuple(_) => out.extend(vm.iterate(term)?),
+            V::List(_) | V::Tuple(_) => extend(&mut out, vm.iterate(term)?)?,
             other => out.push(other.clone()),
         }
     }
     Ok(out)
+}
+
+fn extend(items: &mut Vec<V>, more: Vec<V>) -> Result<()> {
+    check_parts(items.len() + more.len())?;
+    items.extend(more);
+    Ok(())
 }
 
 fn dict(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
@@ -127,7 +133,7 @@ fn flattened(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
             V::Str(word) if matches!(word.as_str(), "None" | "null") => break,
             V::List(_) | V::Tuple(_) => {
                 vm.check_stack()?;
-                out.extend(flattened(vm, &vm.iterate(term)?)?);
+                extend(&mut out, flattened(vm, &vm.iterate(term)?)?)?;
             }
             other => out.push(other.clone()),
         }
@@ -245,7 +251,7 @@ fn subelements(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
         V::List(list) => list.items(vm)?,
         _ => return Err(wrong(first)),
     };
-    let mut out = Vec::new();
+    let mut lists = Vec::new();
     for item in items {
         let V::Dict(_) = &item else {
             return Err(Error::runtime(format!(
@@ -296,11 +302,11 @@ fn subelements(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
                 }
             }
         }
-        for value in vm.iterate(&values)? {
-            out.push(V::list(vec![rest.clone(), value]));
+        if let V::List(list) = values {
+            lists.push((rest, list));
         }
     }
-    Ok(out)
+    pair_with_elements(vm, &lists, |rest, element| V::list(vec![rest, element]))
 }
 
 /// A mapping without the entry at this path.
