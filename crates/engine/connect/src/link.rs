@@ -268,9 +268,7 @@ impl Link {
     ) -> Result<Dict, JobError> {
         let Some(remote) = &self.remote else { return self.run(job, blobs, None).await };
         let hidden = job.no_log;
-        let module = job.module.clone();
         let (id, mut answer) = remote.submit(job, blobs).await?;
-        tracing::trace!(host = remote.host, id, module, "job sent");
         sent(id);
         let answer = tokio::select! {
             biased;
@@ -280,7 +278,6 @@ impl Link {
                 answer.await
             }
         };
-        tracing::trace!(host = remote.host, id, module, "job ended");
         mask_result(hidden, answer.map_err(|_| JobError::Lost(remote.lost())))
     }
 
@@ -493,6 +490,7 @@ impl Remote {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let (done, answer) = oneshot::channel();
         self.put(id, Pending::Job { done, blobs: JobContent::new(blobs) });
+        tracing::trace!(host = self.host, id, module = job.module, "job sent");
         self.send(&Request::Run { id, job: Box::new(job) })
             .await
             .map_err(|()| JobError::Lost(self.lost()))?;
@@ -559,6 +557,7 @@ async fn receive(
         match reply {
             Reply::Done { id, result } => match remote.take(id) {
                 Some(Pending::Job { done, .. }) => {
+                    tracing::trace!(host = remote.host, id, "job ended");
                     done.send(result).ok();
                 }
                 Some(Pending::Read { chunks }) => {
