@@ -61,6 +61,7 @@ AREAS = {
     "keys": "key .*",
     "identity": "its ID",
     "clients": rf".*\b{OF_CLIENTS}\b.*|key quorate/.*|/(etc|var/lib|usr/local/lib)/quorate|/etc/profile\.d/etcdctl\.sh",
+    "drain": r"/etc/quorate/drained\..*",
     "boot": "unit .*|process .*|/(run|tmp|dev/shm)/.*",
     "timer": r".*quorate-(etcd-)?backup.*|/var/backups(/quorate.*)?|/usr/local/libexec|.*/timers\.target\.wants",
 }
@@ -74,6 +75,7 @@ DECLARED = {
     "backup": "",
     "restart": RESTARTING,
     "reboot": "lock boot",
+    "drain undrain": f"{RESTARTING} settings clients timer drain",
     "defrag alarm": "lock alarms",
     "set": f"{RESTARTING} settings members alarms",
     "renew cert": f"{RESTARTING} certificates logins clients timer",

@@ -126,13 +126,21 @@ def leave_alone(site: Site, operator: Operator, work: Work, way: str) -> None:
         raise Ending("stuck", "the same command has succeeded, and PostgreSQL is not well")
 
 
-for work in restart, remove, auth, new_ca, restore, pgsql, drain:
+# Each with the moment that a seed draws.
+WORKS: dict[Work, str] = {
+    **dict.fromkeys([restart, remove, auth, new_ca], "PostgreSQL.*pause+1s"),
+    restore: "Stop.etcd+1s",
+    pgsql: "Let.all.instances.offer+3s",
+    drain: "PostgreSQL.*switchover+1s",
+}
+for work, moment in WORKS.items():
     for way in SIGNALS:
         OPERATIONS[f"pg-left-{work.__name__.replace('_', '-')}-{way}"] = Operation(
             partial(leave_alone, work=work, way=way),
-            weight=0,
+            weight=1,
             needs=WITH_PATRONI,
             has_steps=work in (restart, remove),
             moves_primary=way == "rebooted" or work is drain,
             interrupts=work is restore,
+            drawn_as=f"event={{}} killed={moment}",
         )

@@ -34,5 +34,7 @@ class Seeds(unittest.TestCase):
         self.assertEqual({world.age for world in worlds}, set(OF_WORLD["age"]))
 
     def test_all_lines_are_possible(self):
-        result = subprocess.run([HERE / "run", "--list", "lines.txt", "heavy.txt"], capture_output=True, text=True)
+        result = subprocess.run(
+            [HERE / "run", "--list", "lines.txt", "heavy.txt", "abandoned.txt"], capture_output=True, text=True
+        )
         self.assertEqual(result.returncode, 0, result.stderr)
