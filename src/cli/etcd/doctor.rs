@@ -187,7 +187,11 @@ async fn examine_all(
     project: &Project,
     context: &EtcdContext,
 ) -> Result<Vec<Cluster>, CommandError> {
-    let times = examine::Times { window: Duration::from_secs(args.seconds), past: args.since };
+    let times = examine::Times {
+        window: Duration::from_secs(args.seconds),
+        past: args.since,
+        began: std::time::Instant::now(),
+    };
     let progress = super::store::Progress::new("examining the hosts");
     let work = async {
         let configured = configured(args, project, context)?;

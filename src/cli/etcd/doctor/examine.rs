@@ -46,6 +46,8 @@ const FOR_COMPARISON: Duration = Duration::from_secs(45);
 pub(super) struct Times {
     pub(super) window: Duration,
     pub(super) past: Option<Duration>,
+    /// The moment from which `past` counts, since the logs are read only after the measurements.
+    pub(super) began: Instant,
 }
 
 /// A cluster of the project.
@@ -212,7 +214,7 @@ async fn past(
     clients: (&Inspected, &Clients),
     times: Times,
 ) -> Option<Past> {
-    let period = times.past.filter(|_| !group.members.is_empty())?;
+    let period = times.past.filter(|_| !group.members.is_empty())? + times.began.elapsed();
     let mut past = events::collect(context, &group.members, (clients.0.instances(), clients.1), period).await;
     past.is_partial = !group.unexamined.is_empty() || group.missing.iter().any(|(_, host)| host.is_err());
     Some(past)
