@@ -19,6 +19,7 @@ LIFE = [
     r"(unit|process .* of) vip-manager-recheck\.service.*",  # for some seconds after a switchover
     r"/var/backups/quorate/.*|/var/lib/quorate-etcd-backup/[^/]*/(proven|error)|(unit|process .* of) quorate-etcd-backup-.*\.service.*",
     r"{data}/member/\.identity",  # of that timer, too
+    r"(unit|process .* of) quorate-resume-patroni\.service.*",  # it tries again and again while a pause has to stay
     r"key app|/run/app\.written",  # of coredns.sh
     f"{APP}/(written|pulse|tick|rows|created|confirmed-.*)|.*/postgres(ql)?/.*|/dev/shm/PostgreSQL.*",
     r"({data}|/var/lib/etcd(/default)?)(/member/snap|/member/wal|/wal)/(db|[0-9a-f-]+\.(wal|snap|tmp))|/srv/events/member/.*",
