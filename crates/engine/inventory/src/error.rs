@@ -229,7 +229,7 @@ impl InventoryError {
             E::Shape { hint, .. } | E::Ini { hint, .. } => hint.clone(),
             E::Range { problem, .. } => Some(match problem {
                 RangeError::Width => "Write `[001:100]`, or omit the leading zeros.".into(),
-                RangeError::TooMany => "Split the range, or check its bounds.".into(),
+                RangeError::TooMany | RangeError::TooManyInAll => "Check the bounds of the range.".into(),
                 RangeError::Unclosed => "Close the range with `]`, as in `web[01:10]`.".into(),
                 _ => "Write a range as `web[01:10]` or `web[a:c]`, with a step as `web[01:10:2]`.".into(),
             }),

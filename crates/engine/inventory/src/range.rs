@@ -40,6 +40,9 @@ pub enum RangeError {
     /// `web[0:99999999999]`.
     #[error("the host range has more than a million hosts")]
     TooMany,
+    /// Twice `web[1:600000]`.
+    #[error("with the ranges before it, this one makes more than a million hosts")]
+    TooManyInAll,
 }
 
 impl RangeError {
@@ -53,7 +56,7 @@ impl RangeError {
             RangeError::Backwards => "host range must have begin <= end".into(),
             RangeError::NotANumber(text) => format!("invalid literal for int() with base 10: '{text}'"),
             RangeError::Step => "range() arg 3 must not be zero".into(),
-            RangeError::TooMany => self.to_string(),
+            RangeError::TooMany | RangeError::TooManyInAll => self.to_string(),
         }
     }
 }

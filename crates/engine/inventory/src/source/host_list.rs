@@ -2,7 +2,7 @@
 //!
 //! A range that is almost valid is used as a host name, as in Ansible, with a warning.
 
-use super::hosts_of_entry;
+use super::HostEntries;
 use crate::error::{InventoryError, InventoryWarning};
 use crate::model::Inventory;
 use crate::range::{RangeError, split_port};
@@ -15,7 +15,7 @@ pub(super) fn apply(inventory: &mut Inventory, text: &str, ranges: bool) -> Vec<
     let file = FileId::register(Path::new("<inventory list>"), Arc::from(text));
     let mut errors = Vec::new();
     let ungrouped = inventory.ungrouped();
-    let mut column = 1;
+    let (mut column, mut entries) = (1, HostEntries::default());
     for entry in text.split(',') {
         let blank = entry.chars().take_while(|c| c.is_whitespace()).count() as u32;
         let span = Span::new(file, 1, column + blank);
@@ -25,7 +25,7 @@ pub(super) fn apply(inventory: &mut Inventory, text: &str, ranges: bool) -> Vec<
             continue;
         }
         let expanded = if ranges {
-            hosts_of_entry(entry, span)
+            entries.expand(entry, span)
         } else {
             let (host, port) =
                 split_port(entry).filter(|(host, _)| !host.contains('[')).unwrap_or((entry, None));

@@ -2,7 +2,7 @@
 //!
 //! Parsing and adding are separate steps, so that text in another format adds nothing to the inventory.
 
-use super::hosts_of_entry;
+use super::HostEntries;
 use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::{GroupId, Host, Inventory};
 use crate::skipped::Skipped;
@@ -47,7 +47,7 @@ enum Kind {
 /// Parses the text of an INI inventory.
 pub(super) fn parse(text: &str, file: FileId) -> ParsedIni {
     let mut parsed = ParsedIni::default();
-    let mut keys = HashMap::new();
+    let (mut keys, mut entries) = (HashMap::new(), HostEntries::default());
     let mut kind = Some(Kind::Hosts);
     for (number, raw) in (1u32..).zip(quorate_value::encoding::lines(text)) {
         let line = raw.trim();
@@ -92,7 +92,7 @@ pub(super) fn parse(text: &str, file: FileId) -> ParsedIni {
             continue;
         }
         let read = match kind {
-            Some(Kind::Hosts) => host_line(line, span, &mut keys),
+            Some(Kind::Hosts) => host_line(line, span, &mut keys, &mut entries),
             Some(Kind::Vars) => var_line(line, span),
             Some(Kind::Children) => child_line(line, span),
             // Lines of an invalid section are ignored.
@@ -100,6 +100,11 @@ pub(super) fn parse(text: &str, file: FileId) -> ParsedIni {
         };
         match read {
             Ok(line) => parsed.lines.push(line),
+            Err(error @ InventoryError::Range { problem: crate::RangeError::TooManyInAll, .. }) => {
+                parsed.errors.push(error);
+                parsed.lines.clear();
+                break;
+            }
             Err(error) => parsed.errors.push(error),
         }
     }
@@ -126,7 +131,12 @@ fn section(line: &str) -> Option<(&str, Option<&str>)> {
 }
 
 /// `keys` has the variable names that occurred so far, so that hosts share their text.
-fn host_line(line: &str, span: Span, keys: &mut HashMap<String, Key>) -> Result<Line, InventoryError> {
+fn host_line(
+    line: &str,
+    span: Span,
+    keys: &mut HashMap<String, Key>,
+    entries: &mut HostEntries,
+) -> Result<Line, InventoryError> {
     let at = |column: u32| Span::new(span.file, span.line, span.column + column);
     let words = split::words(line).map_err(|UnclosedQuote(column)| InventoryError::Ini {
         span: at(column),
@@ -174,7 +184,7 @@ fn host_line(line: &str, span: Span, keys: &mut HashMap<String, Key>) -> Result<
             Ok((key, literal::value(value, span), span))
         })
         .collect::<Result<_, InventoryError>>()?;
-    let (names, port) = hosts_of_entry(&host.text, at(host.column))?;
+    let (names, port) = entries.expand(&host.text, at(host.column))?;
     Ok(Line::Hosts { names, port, vars, span: at(host.column) })
 }
 

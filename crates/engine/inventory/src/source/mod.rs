@@ -20,7 +20,7 @@ pub(crate) use script::decode as decode_script_value;
 use crate::error::{FailedAttempt, InventoryError, InventoryWarning, SourceFailure, nearest};
 use crate::model::{Inventory, InventorySource};
 use crate::options::{InventoryOptions, InventoryPlugin};
-use crate::range::expand_host;
+use crate::range::{MOST_NAMES, RangeError, expand_host};
 use crate::skipped::Skipped;
 use quorate_value::{FileId, Span};
 use quorate_yaml::{Document, YamlError};
@@ -473,7 +473,25 @@ fn absolute(text: &str) -> PathBuf {
     clean
 }
 
-/// The names and the port of a host entry. Errors get its position.
-fn hosts_of_entry(text: &str, span: Span) -> Result<(Vec<String>, Option<u32>), InventoryError> {
-    expand_host(text).map_err(|problem| InventoryError::Range { span, pattern: text.to_owned(), problem })
+/// Expands the host entries of one source, and counts the hosts that its ranges have made.
+#[derive(Default)]
+struct HostEntries(usize);
+
+impl HostEntries {
+    /// The names and the port of an entry. Errors get its position.
+    fn expand(&mut self, text: &str, span: Span) -> Result<(Vec<String>, Option<u32>), InventoryError> {
+        let error = |problem| InventoryError::Range { span, pattern: text.to_owned(), problem };
+        if !text.contains('[') {
+            return expand_host(text).map_err(error);
+        }
+
+        if self.0 <= MOST_NAMES {
+            let (names, port) = expand_host(text).map_err(error)?;
+            self.0 += names.len();
+            if self.0 <= MOST_NAMES {
+                return Ok((names, port));
+            }
+        }
+        Err(error(RangeError::TooManyInAll))
+    }
 }

@@ -1,6 +1,6 @@
 //! TOML inventories: `[web.hosts]`, `[web.vars]`, `children = ["db"]`.
 
-use super::hosts_of_entry;
+use super::HostEntries;
 use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::{GroupId, Inventory};
 use quorate_value::{Dict, FileId, Key, Span, Str, Value};
@@ -23,7 +23,7 @@ pub(super) fn apply(inventory: &mut Inventory, text: &str, file: FileId) -> Vec<
             })
             .collect();
     }
-    let mut reader = Reader { inventory, positions, errors: Vec::new() };
+    let mut reader = Reader { inventory, positions, entries: HostEntries::default(), errors: Vec::new() };
     for (name, body) in table.get_ref() {
         reader.group(name.get_ref(), reader.positions.span(&name.span()), body);
     }
@@ -47,6 +47,7 @@ impl Positions<'_> {
 struct Reader<'a> {
     inventory: &'a mut Inventory,
     positions: Positions<'a>,
+    entries: HostEntries,
     errors: Vec<InventoryError>,
 }
 
@@ -124,7 +125,7 @@ impl Reader<'_> {
     }
 
     fn host(&mut self, group: GroupId, pattern: &str, span: Span, vars: &Spanned<DeValue<'_>>) {
-        let (names, port) = match hosts_of_entry(pattern, span) {
+        let (names, port) = match self.entries.expand(pattern, span) {
             Ok(expanded) => expanded,
             Err(error) => return self.errors.push(error),
         };

@@ -1,6 +1,6 @@
 //! YAML inventories: `all: {hosts: …, vars: …, children: …}`.
 
-use super::hosts_of_entry;
+use super::HostEntries;
 use crate::error::{InventoryError, InventoryWarning, nearest};
 use crate::model::{GroupId, Inventory};
 use crate::skipped::{Skipped, unknown_key};
@@ -27,7 +27,7 @@ pub(super) fn apply(inventory: &mut Inventory, root: &Node) -> Vec<InventoryErro
             hint: Some("Start with `all:`, and `hosts:` below it.".into()),
         }];
     };
-    let mut reader = Reader { inventory, errors: Vec::new() };
+    let mut reader = Reader { inventory, entries: HostEntries::default(), errors: Vec::new() };
     for entry in entries(groups) {
         reader.group(entry);
     }
@@ -36,6 +36,7 @@ pub(super) fn apply(inventory: &mut Inventory, root: &Node) -> Vec<InventoryErro
 
 struct Reader<'a> {
     inventory: &'a mut Inventory,
+    entries: HostEntries,
     errors: Vec<InventoryError>,
 }
 
@@ -147,7 +148,7 @@ impl Reader<'_> {
             self.errors.push(InventoryError::Name { span, problem, ansible });
             return;
         };
-        let (names, port) = match hosts_of_entry(pattern, span) {
+        let (names, port) = match self.entries.expand(pattern, span) {
             Ok(expanded) => expanded,
             Err(error) => return self.errors.push(error),
         };

@@ -24,6 +24,7 @@ use quorate_yaml::Node;
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 pub use blocks::NO_TASKS;
@@ -124,6 +125,8 @@ pub struct LoadContext {
     pub running_parents: usize,
     /// The task files that were imported on the way from the play, or from the last dynamic include.
     pub imported: Vec<PathBuf>,
+    /// How many task files and roles that play or include has imported so far, on all its ways.
+    pub imports: Arc<AtomicUsize>,
     /// Variables that static names can use, nearest first.
     pub vars: Vec<Arc<Dict>>,
     /// Whether these are handlers.
@@ -134,7 +137,19 @@ pub struct LoadContext {
     pub collections: Vec<String>,
 }
 
+/// The most imports of a play, and the most plays of a playbook with imports. Files that each import the next one twice reach any number.
+const MOST_IMPORTS: usize = 20_000;
+
 impl LoadContext {
+    /// Counts the import of a task file or a role.
+    fn count_import(&self, code: &'static str) -> Result<(), Diag> {
+        if self.imports.fetch_add(1, Ordering::Relaxed) < MOST_IMPORTS {
+            return Ok(());
+        }
+        Err(Diag::error(code, format!("more than {MOST_IMPORTS} task files and roles are imported, which is the limit"))
+            .help("check for files and roles that import the same one several times, or use `include_tasks` and `include_role`"))
+    }
+
     /// The context of the file that a task includes or imports by this name.
     #[must_use]
     pub fn through(&self, name: &str) -> Self {

@@ -118,6 +118,7 @@ pub fn load(
         }),
         running_parents: role.map_or(0, |role| role.parents.len() + 1),
         imported: Vec::new(),
+        imports: Arc::default(),
         vars: vec![step.task.vars.clone(), vars.vars.clone()],
         handlers: context.handlers,
         is_included: true,

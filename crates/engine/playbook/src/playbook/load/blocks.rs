@@ -145,7 +145,9 @@ impl Loader {
             return Err(missing_file(&around.dir.join(name), task.action.name.span(), "tasks"));
         };
         let imported = [&around.imported[..], &[crate::without_detours(path.clone())]].concat();
-        check_imports("E0134", &imported, 200).map_err(|diag| diag.at(task.span))?;
+        check_imports("E0134", &imported, 200)
+            .and_then(|()| around.count_import("E0134"))
+            .map_err(|diag| diag.at(task.span))?;
         self.task_file(&path, &LoadContext { imported, vars, ..around.through(name.trim()) })
     }
 

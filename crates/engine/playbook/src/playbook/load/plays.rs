@@ -177,6 +177,12 @@ impl Loader {
         if !path.exists() {
             return Err(missing_file(&path, name.span, "playbook"));
         }
+        if plays.len() + errors.len() >= super::MOST_IMPORTS {
+            let message =
+                format!("the playbook imports more than {} plays, which is the limit", super::MOST_IMPORTS);
+            return Err(Diag::error("E0110", message).at(name.span));
+        }
+
         let path = crate::without_detours(path);
         let imported = [imported, std::slice::from_ref(&path)].concat();
         self.playbook_into(&path, &keywords.inside(outer), &all_vars, plays, errors, &imported);

@@ -255,6 +255,7 @@ impl Loader {
             parents,
             running_parents: around.running_parents,
             imported: around.imported.clone(),
+            imports: around.imports.clone(),
             vars: inner_vars,
             handlers: false,
             is_included: false,
@@ -519,5 +520,5 @@ fn check_depth(name: &str, path: &Path, around: &LoadContext) -> Loaded<()> {
             Diag::error("E0122", message).help("end the repetition with `when`, or use `loop` or `until`")
         );
     }
-    Ok(())
+    around.count_import("E0122")
 }
