@@ -14,11 +14,14 @@ use super::status;
 use clap::{Parser, Subcommand};
 use quorate_playbook::settings::Settings;
 use quorate_report::{ask, display};
-use quorate_vault::{SecretSource, VaultError, VaultPassword, VaultSecrets};
-use std::io::{IsTerminal as _, Read as _, Write as _};
+use quorate_vault::{Encryption, SecretSource, VaultError, VaultPassword, VaultSecrets, VaultWriter};
+use std::io::{IsTerminal as _, Read, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
+
+/// The bytes that are encrypted at once.
+const PIECE: usize = 64 << 10;
 
 /// Encrypt and decrypt files and strings in the format of Ansible Vault.
 #[derive(Debug, Parser)]
@@ -340,12 +343,23 @@ impl Tool {
             if name == "-" && std::io::stdin().is_terminal() {
                 display::err("Reading plaintext input from stdin");
             }
-            let plain = read(name)?;
+            let output = output.unwrap_or(name);
+            // The HMAC comes first in a vault, so only a file can be written in pieces.
+            let (plain, rest) = read_start(name, if output == "-" { u64::MAX } else { PIECE as u64 })?;
             if plain.starts_with(b"$ANSIBLE_VAULT") {
                 return Err(CommandError::start("input is already encrypted"));
             }
-            let text = encrypt_text(&self.settings, &plain, &secret, &label)?;
-            write(output.unwrap_or(name), text.as_bytes(), KeptAttributes::Nothing)?;
+
+            let encryption = encryption(&self.settings, &secret, &label)?;
+            if output == "-" {
+                display::out_bytes(encryption.of(&plain).as_bytes());
+                continue;
+            }
+            replace_file(output, KeptAttributes::Nothing, |file| {
+                let mut vault = VaultWriter::with(file, encryption)?;
+                std::io::copy(&mut std::io::BufReader::with_capacity(PIECE, plain.chain(rest)), &mut vault)?;
+                vault.finish().map(drop)
+            })?;
         }
         print_success("Encryption");
         Ok(())
@@ -644,12 +658,13 @@ fn encrypt_text(
     secret: &VaultPassword,
     label: &str,
 ) -> Result<String, CommandError> {
+    Ok(encryption(settings, secret, label)?.of(plain))
+}
+
+fn encryption(settings: &Settings, secret: &VaultPassword, label: &str) -> Result<Encryption, CommandError> {
     // with a fixed salt, the same text always gives the same encrypted text, which is useful for files in git
-    let text = match settings.some("VAULT_ENCRYPT_SALT") {
-        Some(salt) => quorate_vault::encrypt_with_salt(plain, secret, Some(label), salt.as_bytes()),
-        None => quorate_vault::encrypt(plain, secret, Some(label)),
-    };
-    text.map_err(|error| CommandError::start(error_text(&error)))
+    let salt = settings.some("VAULT_ENCRYPT_SALT").map(str::as_bytes);
+    Encryption::new(secret, Some(label), salt).map_err(|error| CommandError::start(error_text(&error)))
 }
 
 /// Decrypts a file, or standard input for `-`. `called` is its name in an error.
@@ -697,24 +712,36 @@ fn yaml_block(name: Option<&str>, vault: &str) -> String {
 }
 
 fn read(name: &str) -> Result<Zeroizing<Vec<u8>>, CommandError> {
-    let mut bytes = Zeroizing::new(Vec::new());
-    if name == "-" {
-        let read = std::io::stdin().lock().read_to_end(&mut bytes);
-        read.map_err(|e| {
-            CommandError::start(format!("cannot read standard input: {}", super::errno(&e, None)))
-        })?;
-        return Ok(bytes);
-    }
+    Ok(read_start(name, u64::MAX)?.0)
+}
+
+/// At most so many bytes of a file or of standard input, and its rest.
+fn read_start(name: &str, most: u64) -> Result<(Zeroizing<Vec<u8>>, Box<dyn Read>), CommandError> {
     let path = absolute(Path::new(name));
-    let read = std::fs::File::open(&path).and_then(|mut file| file.read_to_end(&mut bytes));
-    read.map_err(|e| {
-        CommandError::start(format!(
-            "Unable to read source file ({}): {}",
-            path.display(),
-            super::errno(&e, Some(&path))
-        ))
-    })?;
-    Ok(bytes)
+    let read = || {
+        let mut bytes = Zeroizing::new(Vec::new());
+        let mut input: Box<dyn Read> = if name == "-" {
+            Box::new(std::io::stdin().lock())
+        } else {
+            // A buffer that grows would leave copies behind.
+            bytes.try_reserve_exact(path.metadata()?.len().min(most) as usize)?;
+            Box::new(std::fs::File::open(&path)?)
+        };
+
+        // A terminal can be read again after its end.
+        if (input.by_ref().take(most).read_to_end(&mut bytes)? as u64) < most {
+            input = Box::new(std::io::empty());
+        }
+        Ok((bytes, input))
+    };
+    read().map_err(|e: std::io::Error| {
+        CommandError::start(match name {
+            "-" => format!("cannot read standard input: {}", super::errno(&e, None)),
+            _ => {
+                format!("Unable to read source file ({}): {}", path.display(), super::errno(&e, Some(&path)))
+            }
+        })
+    })
 }
 
 /// What a new file keeps from the file that it replaces.
@@ -726,15 +753,24 @@ enum KeptAttributes {
     Access,
 }
 
-/// Replaces a file in one step, and overwrites the old content. `-` is standard output.
+/// `-` is standard output.
 fn write(name: &str, bytes: &[u8], keep: KeptAttributes) -> Result<(), CommandError> {
-    let failed = |what: &str, error: &std::io::Error| {
-        CommandError::start(format!("cannot {what} {name}: {}", super::errno(error, None)))
-    };
     if name == "-" {
         display::out_bytes(bytes);
         return Ok(());
     }
+    replace_file(name, keep, |file| file.write_all(bytes))
+}
+
+/// Replaces a file in one step, and overwrites the old content.
+fn replace_file(
+    name: &str,
+    keep: KeptAttributes,
+    fill: impl FnOnce(&mut std::fs::File) -> std::io::Result<()>,
+) -> Result<(), CommandError> {
+    let failed = |what: &str, error: &std::io::Error| {
+        CommandError::start(format!("cannot {what} {name}: {}", super::errno(error, None)))
+    };
     let path = std::fs::canonicalize(name).unwrap_or_else(|_| absolute(Path::new(name)));
     let dir = path.parent().unwrap_or(Path::new("/"));
     let mut new = tempfile::Builder::new()
@@ -744,7 +780,7 @@ fn write(name: &str, bytes: &[u8], keep: KeptAttributes) -> Result<(), CommandEr
         .map_err(|e| failed("write", &e))?;
     let old = std::fs::metadata(&path).ok().filter(std::fs::Metadata::is_file);
     let finish = || -> std::io::Result<()> {
-        new.write_all(bytes)?;
+        fill(new.as_file_mut())?;
         if let (Some(old), KeptAttributes::Access) = (&old, keep) {
             std::os::unix::fs::fchown(new.as_file(), Some(old.uid()), Some(old.gid()))?;
             new.as_file().set_permissions(std::fs::Permissions::from_mode(old.mode() & 0o7777))?;

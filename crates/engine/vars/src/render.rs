@@ -193,15 +193,9 @@ impl Surroundings for Controller<'_> {
     fn encrypt(&self, request: &quorate_template::EncryptRequest<'_>) -> Result<String> {
         let secret = quorate_vault::VaultPassword::new(request.password.as_bytes())
             .map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))?;
-        let encrypted = match request.salt {
-            Some(salt) => quorate_vault::encrypt_with_salt(
-                request.plain.as_bytes(),
-                &secret,
-                request.vault_id,
-                salt.as_bytes(),
-            ),
-            None => quorate_vault::encrypt(request.plain.as_bytes(), &secret, request.vault_id),
-        };
+        let encrypted =
+            quorate_vault::Encryption::new(&secret, request.vault_id, request.salt.map(str::as_bytes))
+                .map(|it| it.of(request.plain.as_bytes()));
         encrypted.map_err(|e| Error::new(TemplateErrorKind::Vault, e.to_string()))
     }
 

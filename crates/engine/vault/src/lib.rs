@@ -18,7 +18,7 @@ mod stream;
 pub use envelope::{VaultId, is_vault, vault_id};
 pub use error::VaultError;
 pub use secret::{SecretSource, VaultPassword, VaultSecrets, read_password_file};
-pub use stream::{VaultReader, VaultWriter};
+pub use stream::{Encryption, VaultReader, VaultWriter};
 
 use zeroize::Zeroizing;
 
@@ -38,30 +38,7 @@ pub fn decrypt(text: &str, secrets: &VaultSecrets) -> Result<Zeroizing<Vec<u8>>,
     })
 }
 
-/// Encrypts bytes as a vault. The format is 1.2 with an id, and 1.1 without one or with `default`, as in ansible-core.
+/// Encrypts bytes as a vault, with a random salt.
 pub fn encrypt(plain: &[u8], secret: &VaultPassword, id: Option<&str>) -> Result<String, VaultError> {
-    encrypt_with_salt(plain, secret, id, &crypt::random_salt()?)
-}
-
-/// Like [`encrypt`], but with the caller's salt (ansible-core's `VAULT_ENCRYPT_SALT`), so that equal text gives an
-/// equal vault. Anyone who sees two vaults with the same salt can tell whether their texts are equal, so prefer
-/// [`encrypt`].
-pub fn encrypt_with_salt(
-    plain: &[u8],
-    secret: &VaultPassword,
-    id: Option<&str>,
-    salt: &[u8],
-) -> Result<String, VaultError> {
-    if secret.is_empty() {
-        return Err(VaultError::EmptySecret);
-    }
-    let mut encryption = stream::Encryption::new(envelope::header(id)?, secret, salt);
-    let mut text = encryption.head();
-    // a byte becomes four digits, and a line of them ends with a newline
-    text.reserve(plain.len() * 4 + plain.len() / 20 + 2 * envelope::COLUMNS);
-    plain.chunks(envelope::PIECE).for_each(|piece| encryption.push(piece, &mut text));
-    encryption.finish(&mut text);
-    let head = encryption.head();
-    text.replace_range(..head.len(), &head);
-    Ok(text)
+    Ok(Encryption::new(secret, id, None)?.of(plain))
 }

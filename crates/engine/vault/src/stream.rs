@@ -15,7 +15,7 @@ use std::io::{self, BufRead, BufReader, Read, Seek, Write};
 const MAX_LINE: u64 = 4096;
 
 /// The text of a vault that is being written.
-pub(crate) struct Encryption {
+pub struct Encryption {
     header: String,
     salt: Vec<u8>,
     cipher: Cipher,
@@ -25,14 +25,39 @@ pub(crate) struct Encryption {
 }
 
 impl Encryption {
-    pub(crate) fn new(header: String, secret: &VaultPassword, salt: &[u8]) -> Self {
-        let keys = Keys::derive(secret, salt);
-        let (cipher, mac) = (keys.cipher(), keys.mac(&[]));
-        Encryption { header, salt: salt.to_vec(), cipher, mac, plain_bytes: 0, column: 0 }
+    /// Begins a vault. The format is 1.2 with an id, and 1.1 without one or with `default`, as in ansible-core.
+    ///
+    /// The salt is random unless the caller has one (ansible-core's `VAULT_ENCRYPT_SALT`), with which equal text gives an equal
+    /// vault. Anyone who sees two vaults with the same salt can tell whether their texts are equal.
+    pub fn new(secret: &VaultPassword, id: Option<&str>, salt: Option<&[u8]>) -> Result<Self, VaultError> {
+        if secret.is_empty() {
+            return Err(VaultError::EmptySecret);
+        }
+
+        let header = envelope::header(id)?;
+        let salt = match salt {
+            Some(salt) => salt.to_vec(),
+            None => random_salt()?.to_vec(),
+        };
+        let keys = Keys::derive(secret, &salt);
+        Ok(Encryption { header, salt, cipher: keys.cipher(), mac: keys.mac(&[]), plain_bytes: 0, column: 0 })
+    }
+
+    /// The whole vault of these bytes.
+    pub fn of(mut self, plain: &[u8]) -> String {
+        let mut text = self.head();
+        // a byte becomes four digits, and a line of them ends with a newline
+        text.reserve((plain.len() + BLOCK) * 4 * (COLUMNS + 1) / COLUMNS + 2);
+        plain.chunks(PIECE).for_each(|piece| self.push(piece, &mut text));
+        self.finish(&mut text);
+
+        let head = self.head();
+        text.replace_range(..head.len(), &head);
+        text
     }
 
     /// The text before the ciphertext. It has the HMAC, so it is written again at the end, with the same length.
-    pub(crate) fn head(&mut self) -> String {
+    fn head(&mut self) -> String {
         let mut text = format!("{}\n", self.header);
         let mac = self.mac.clone().finalize().into_bytes();
         self.column = 0;
@@ -41,7 +66,7 @@ impl Encryption {
     }
 
     /// Appends the text for the next piece.
-    pub(crate) fn push(&mut self, plain: &[u8], text: &mut String) {
+    fn push(&mut self, plain: &[u8], text: &mut String) {
         let mut piece = plain.to_vec();
         self.cipher.apply_keystream(&mut piece);
         self.mac.update(&piece);
@@ -50,7 +75,7 @@ impl Encryption {
     }
 
     /// Appends the padding, and ends the last line.
-    pub(crate) fn finish(&mut self, text: &mut String) {
+    fn finish(&mut self, text: &mut String) {
         let padding = BLOCK - (self.plain_bytes % BLOCK as u64) as usize;
         self.push(&vec![padding as u8; padding], text);
         text.extend((self.column > 0).then_some('\n'));
@@ -78,9 +103,12 @@ pub struct VaultWriter<W> {
 impl<W: Write + Seek> VaultWriter<W> {
     /// Begins a vault of the format 1.1 at the start of `out`.
     pub fn new(out: W, secret: &VaultPassword) -> io::Result<Self> {
-        let header = envelope::header(None).map_err(io::Error::other)?;
-        let salt = random_salt().map_err(io::Error::other)?;
-        let mut writer = Self { out, encryption: Encryption::new(header, secret, &salt) };
+        Self::with(out, Encryption::new(secret, None, None).map_err(io::Error::other)?)
+    }
+
+    /// The same with an id or a salt.
+    pub fn with(out: W, encryption: Encryption) -> io::Result<Self> {
+        let mut writer = Self { out, encryption };
         writer.write_head()?;
         Ok(writer)
     }
@@ -102,7 +130,8 @@ impl<W: Write + Seek> VaultWriter<W> {
 
 impl<W: Write + Seek> Write for VaultWriter<W> {
     fn write(&mut self, plain: &[u8]) -> io::Result<usize> {
-        let (piece, mut text) = (&plain[..plain.len().min(PIECE)], String::new());
+        let piece = &plain[..plain.len().min(PIECE)];
+        let mut text = String::with_capacity(5 * piece.len());
         self.encryption.push(piece, &mut text);
         self.out.write_all(text.as_bytes()).map(|()| piece.len())
     }
@@ -235,7 +264,7 @@ mod tests {
             let salt = writer.encryption.salt.clone();
             plain.chunks(PIECE + 7).for_each(|piece| writer.write_all(piece).unwrap());
             let mut vault = writer.finish().unwrap().into_inner();
-            assert_eq!(vault, crate::encrypt_with_salt(&plain, &secret, None, &salt).unwrap().as_bytes());
+            assert_eq!(vault, Encryption::new(&secret, None, Some(&salt)).unwrap().of(&plain).as_bytes());
             let mut read = Vec::new();
             VaultReader::open(io::Cursor::new(&vault), &secrets).unwrap().read_to_end(&mut read).unwrap();
             assert_eq!(read, plain);

@@ -4,7 +4,7 @@
 
 use proptest::prelude::*;
 use quorate_vault::{
-    SecretSource, VaultError, VaultPassword, VaultSecrets, decrypt, encrypt, encrypt_with_salt, is_vault,
+    Encryption, SecretSource, VaultError, VaultPassword, VaultSecrets, decrypt, encrypt, is_vault,
     read_password_file, vault_id,
 };
 use std::os::unix::fs::PermissionsExt as _;
@@ -59,7 +59,7 @@ fn vaults_from_ansible_vault_are_decrypted() {
 #[test]
 fn vaults_have_the_format_of_ansible_vault() {
     let written =
-        encrypt_with_salt(b"key: value\n", &secret("hunter2"), Some("dev"), b"pinch-of-salt").unwrap();
+        Encryption::new(&secret("hunter2"), Some("dev"), Some(b"pinch-of-salt")).unwrap().of(b"key: value\n");
     assert_eq!(written, SALTED);
     for (id, header) in [
         (None, "$ANSIBLE_VAULT;1.1;AES256\n"),
