@@ -38,6 +38,7 @@ mock_modules:
   - etcd_defrag
   - etcd_facts
   - etcd_fallback
+  - etcd_rollback
   - etcd_files
   - etcd_guard
   - etcd_health

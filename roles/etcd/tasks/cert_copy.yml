@@ -6,6 +6,11 @@
 #
 #   etcd_cert_replaces   true: the run is there to replace certificates (roles/etcd_cert)
 - when: etcd_tls | bool and not etcd_keep | bool
+  vars:
+    etcd_replacing: { files: "{{ dict(leaves | map(attribute='dest') | zip(texts)) | combine(etcd_port_texts) }}", follow: false }
+    leaves: "{{ etcd_do.certificate_files | rejectattr('src', 'eq', 'ca.crt') | list }}"    # a restart applies the CA, and has its own rollback
+    sources: "{{ [pki_dir] | product(leaves | map(attribute='src')) | map('join', '/') | list }}"
+    texts: "{{ query('ansible.builtin.file', *sources, rstrip=false) if sources | reject('file') | list == [] else [] }}"
   block:
     - ansible.builtin.import_tasks: owner.yml
 
@@ -31,6 +36,8 @@
           register: etcd_their_certs
           failed_when: false
 
+    - ansible.builtin.import_tasks: cert_keep.yml
+
     - name: Copy keys and certificates
       ansible.builtin.copy:
         src: "{{ pki_dir }}/{{ item.src }}"
@@ -41,7 +48,15 @@
       loop: "{{ etcd_do.certificate_files }}"
       loop_control:
         label: "{{ item.dest }}"
-      register: etcd_copied
+
+    - name: Copy the company's certificate for the client port
+      ansible.builtin.include_tasks:
+        file: port_copy.yml
+        apply:
+          tags: always
+      when: etcd_server_ca_file != ''
+
+    - ansible.builtin.import_tasks: cert_check.yml
 
     - name: Check the admin hosts
       ansible.builtin.include_tasks:
@@ -66,10 +81,3 @@
           - { dest: client.crt, mode: "0644" }
           - { dest: ca.crt, mode: "0644", src: ca.crt }
       delegate_to: "{{ item.0 }}"
-
-    - name: Copy the company's certificate for the client port
-      ansible.builtin.include_tasks:
-        file: port_copy.yml
-        apply:
-          tags: always
-      when: etcd_server_ca_file != ''

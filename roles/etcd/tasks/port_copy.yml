@@ -18,17 +18,12 @@
 
 - name: Copy the key and the certificate of the client port
   ansible.builtin.copy:
-    content: "{{ query('ansible.builtin.file', *item.parts) | join('\n') }}\n"
-    dest: "{{ etcd_top }}/etc/etcd/client-port.{{ item.suffix }}"
+    content: "{{ etcd_port_texts[item] }}"
+    dest: "{{ item }}"
     owner: "{{ etcd_owner }}"
     group: "{{ etcd_group }}"
-    mode: "{{ item.mode }}"
-  loop:
-    - { suffix: key, mode: "0600", parts: ["{{ leaf }}.key"] }
-    - { suffix: crt, mode: "0644", parts: ["{{ leaf }}.crt", "{{ pki_dir }}/server-ca.crt"] }
+    mode: "{{ '0600' if item.endswith('.key') else '0644' }}"
+  loop: "{{ etcd_port_texts | list }}"
   loop_control:
-    label: "client-port.{{ item.suffix }}"
-  vars:
-    leaf: "{{ pki_dir }}/etcd/{{ inventory_hostname }}-server"
+    label: "{{ item | basename }}"
   diff: false
-  when: not ansible_check_mode or item.parts | reject('file') | list == []

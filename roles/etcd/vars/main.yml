@@ -181,6 +181,23 @@ etcd_unit_text: "{{ lookup('ansible.builtin.template', 'etcd.service.j2') }}"
 etcd_fingerprint: "{{ lookup('quorate.etcd', 'fingerprint') }}"
 etcd_unchanged_test: "{{ lookup('quorate.etcd', 'unchanged_test') }}"
 
+# The key and the certificates of the client port, as {path: text}; none in a plan that has not issued them.
+etcd_port_texts: >-
+  {{ {} if etcd_server_ca_file == '' or etcd_port_sources | reject('file') | list != [] else
+     {etcd_top ~ '/etc/etcd/client-port.key': lookup('ansible.builtin.file', etcd_port_sources[0]) ~ etcd_line_break,
+      etcd_top ~ '/etc/etcd/client-port.crt': query('ansible.builtin.file', *etcd_port_sources[1:]) | join(etcd_line_break) ~ etcd_line_break} }}
+etcd_port_sources:
+  - "{{ pki_dir }}/etcd/{{ inventory_hostname }}-server.key"
+  - "{{ pki_dir }}/etcd/{{ inventory_hostname }}-server.crt"
+  - "{{ pki_dir }}/server-ca.crt"
+etcd_line_break: "\n"
+
+# From tasks/cert_keep.yml. A learner answers, but is never healthy.
+etcd_worked_before_copy: >-
+  {{ etcd_before_copy.members | default([]) | selectattr('host', 'eq', inventory_hostname) | selectattr('status')
+     | selectattr('learner' if etcd_expected == 'learner' else 'healthy') | list != [] }}
+etcd_has_former_certificates: "{{ etcd_worked_before_copy or etcd_compared.is_unchecked | default(false) }}"
+
 etcd_clock: "{{ now(utc=true).timestamp() | int }}"
 etcd_distrusts: "{{ lookup('quorate.etcd', 'distrusts') }}"    # the member trusts none of the CAs on the controller
 # Pigsty has its CA in a folder of its own. That renews the certificates of its members, and signs none of Quorate's.

@@ -44,14 +44,6 @@
     - etcd_ca_dir != pki_dir and '/etc/etcd/server.crt' in etcd_cert_new.remote
     - (pki_dir ~ '/etcd/' ~ etcd_me.name ~ '.crt') is file
 
-- name: Write the renewed certificates
-  ansible.builtin.copy:  # noqa: risky-file-permissions
-    content: "{{ etcd_cert_new.remote[item] }}"
-    dest: "{{ item }}"
-    follow: true
-  loop: "{{ etcd_cert_new.remote | list }}"
-  diff: false
-
 - name: Write the renewed certificate of the operator
   ansible.builtin.copy:
     content: "{{ etcd_cert_new.local[item] }}"

@@ -38,16 +38,15 @@
 
 - name: Copy the new certificates to the members, one after another
   ansible.builtin.include_tasks:
-    file: turn.yml
+    file: write.yml
     apply:
       when: inventory_hostname == etcd_turn
   loop: "{{ etcd_cert_stages.turns }}"
   loop_control:
     loop_var: etcd_turn
 
-- ansible.builtin.import_role:
-    name: etcd
-    tasks_from: cert_copy
+- ansible.builtin.import_tasks: write.yml
+  when: etcd_cert_stages.turns == []
 
 - name: Check that all members are healthy with their certificates
   etcd_health:

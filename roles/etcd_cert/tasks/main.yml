@@ -69,7 +69,7 @@
       is_configured: "{{ etcd_configured.stat.exists or not etcd_runner.is_unit or etcd_keep | bool }}"
       is_foreign: "{{ not etcd_cert_replaces }}"
       certificates: "{{ etcd_renewal.needed }}"
-      own: "{{ etcd_renewal.own }}"
+      here: "{{ etcd_here }}"
       ca_users: "{{ etcd_trusts.ca_users }}"
       is_distrusted: "{{ etcd_here | map('extract', hostvars, 'etcd_ca_is_strange') is any }}"
       lacks_members: "{{ (pki_dir ~ '/etcd/' ~ etcd_speaker ~ '.crt') is not file }}"

@@ -31,7 +31,7 @@
   vars:
     quorate_code: E0431
 
-- name: Write the renewed certificate of the client on {{ etcd_client_certificate.host }}
+- name: Write the renewed certificate of the client on {{ etcd_client_certificate.host }}, without a rollback
   ansible.builtin.copy:  # noqa: risky-file-permissions
     content: "{{ etcd_client_renewed.certificate }}"
     dest: "{{ etcd_client_certificate.path }}"

@@ -9,6 +9,7 @@ pub mod etcd_files;
 pub mod etcd_host_facts;
 pub mod etcd_log;
 pub mod etcd_release_facts;
+pub mod etcd_rollback;
 pub mod etcd_service;
 pub mod etcd_setting;
 pub mod etcd_survey;
@@ -26,6 +27,7 @@ pub const MODULES: &[&dyn quorate_module::Module] = &[
     &etcd_host_facts::EtcdHostFacts,
     &etcd_log::EtcdLog,
     &etcd_release_facts::EtcdReleaseFacts,
+    &etcd_rollback::EtcdRollback,
     &etcd_service::EtcdService,
     &etcd_setting::EtcdSetting,
     &etcd_survey::EtcdSurvey,

@@ -23,12 +23,12 @@ pub(crate) struct Rollback {
     tried: String,
 }
 
-fn with_mode(mode: &str) -> WantedAttributes {
+pub(crate) fn with_mode(mode: &str) -> WantedAttributes {
     WantedAttributes { mode: Some(mode.into()), ..WantedAttributes::default() }
 }
 
 /// `None` if the file does not exist.
-fn read(path: &str) -> Result<Option<String>, Failure> {
+pub(crate) fn read(path: &str) -> Result<Option<String>, Failure> {
     match files::read_text(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         text => text.map(Some).map_err(|error| io_failure("could not read", path, &error)),
@@ -41,16 +41,20 @@ fn remove(path: &str) -> Result<(), Failure> {
 
 impl Rollback {
     pub(crate) fn of_client(path: &str) -> Self {
-        Self::with_prefix(path, "")
+        Self::with_prefix(files::real_path(path), "")
     }
 
     /// The names begin with a dot. Otherwise the kubelet, or a pattern in `EnvironmentFile`, would read these files, too.
     pub(crate) fn of_member(path: &str) -> Self {
-        Self::with_prefix(path, ".")
+        Self::of_entry(&files::real_path(path))
     }
 
-    fn with_prefix(path: &str, prefix: &str) -> Self {
-        let file = files::real_path(path);
+    /// The same for a change that replaces a link, and not its target.
+    pub(crate) fn of_entry(path: &str) -> Self {
+        Self::with_prefix(path.to_owned(), ".")
+    }
+
+    fn with_prefix(file: String, prefix: &str) -> Self {
         let (folder, name) = file.rsplit_once('/').unwrap_or((".", &file));
         let [former, tried] = ["former", "tried"].map(|suffix| format!("{folder}/{prefix}{name}.{suffix}"));
         Self { file, former, tried }

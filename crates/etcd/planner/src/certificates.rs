@@ -55,8 +55,8 @@ pub struct CertificateInput {
     /// The controller lacks the certificates of the members, as after an import.
     #[serde(default)]
     pub lacks_members: bool,
-    /// The hosts of the run whose certificates Quorate has issued.
-    pub own: Vec<String>,
+    /// The hosts of the cluster that are in the run.
+    pub here: Vec<String>,
     /// The cluster.
     pub cluster: ListedCluster,
 }
@@ -91,8 +91,8 @@ impl Stages {
         let hosts = hosts.join(", ");
         let stops = match (self.at_once, self.drops) {
             (true, _) => format!(
-                "all its members ({hosts}) stop at once, since the controller has no CA that works with them. If a \
-                 colleague or a vault has the keys of this project, copy these instead"
+                "all its members ({hosts}) stop at once, since the controller has no CA that works with them, and there is \
+                 no rollback. If a colleague or a vault has the keys of this project, copy these instead"
             ),
             (false, true) => format!("its members ({hosts}) restart one by one"),
             (false, false) => return None,
@@ -261,7 +261,7 @@ impl CertificateInput {
             switches: includes("ca_issue"),
             issues: includes("ca_issue") || !changes_ca,
             renew_days: if mode.is_empty() { self.renew_days } else { ALWAYS },
-            turns: self.own.iter().filter(|_| self.cluster.quorum).cloned().collect(),
+            turns: self.here.iter().filter(|_| self.cluster.quorum).cloned().collect(),
             drops: includes("ca_drop"),
         })
     }
@@ -314,7 +314,7 @@ mod tests {
             );
         }
         let turns = |quorum| {
-            decide("renew", |it| (it.own, it.cluster.quorum) = (vec!["a".into()], quorum)).unwrap().turns
+            decide("renew", |it| (it.here, it.cluster.quorum) = (vec!["a".into()], quorum)).unwrap().turns
         };
         assert_eq!((turns(true).len(), turns(false).len()), (1, 0));
         assert!(decide("renew", changes[3]).is_ok_and(|it| it.issues && !it.at_once));

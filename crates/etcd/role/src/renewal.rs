@@ -1,7 +1,7 @@
 //! The renewal of certificates (the role `etcd_cert`): those that another tool has issued, and the metric of their dates.
 
 use crate::reports::Loop;
-use crate::vars::{Result, Vars, flag, text, unique, without};
+use crate::vars::{Result, Vars, text, unique, without};
 use quorate_planner::reports::{LiveView, Paths};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,8 +15,6 @@ pub(crate) struct Renewal {
     needed: Vec<String>,
     /// Client certificates that are renewed if they exist: kubeadm's for the probes and the API server, and that of etcdctl.
     beside: Vec<String>,
-    /// The hosts of the run whose certificates Quorate has issued.
-    own: Vec<String>,
 }
 
 pub(crate) fn renewal(vars: &Vars<'_>) -> Result<Renewal> {
@@ -31,8 +29,7 @@ pub(crate) fn renewal(vars: &Vars<'_>) -> Result<Renewal> {
         beside.extend(paths.map(|path| path.display().to_string()));
     }
     beside.extend(needed.iter().any(|it| it == SERVER).then(|| CLIENT.to_owned()));
-    let own = vars.hosts_with(&vars.texts("etcd_here")?, "etcd_cert_replaces", flag)?;
-    Ok(Renewal { beside: without(beside, &needed), needed, own })
+    Ok(Renewal { beside: without(beside, &needed), needed })
 }
 
 /// A certificate to renew.

@@ -1,5 +1,5 @@
 # In a checkout of Pigsty, its playbook renews the certificate of one member. etcd reads it at each handshake.
-- name: Let Pigsty renew the certificate of {{ etcd_turn }}
+- name: Let Pigsty renew the certificate of {{ etcd_turn }}, without a rollback
   etcd_plan:
     request: pigsty
     line: certificate

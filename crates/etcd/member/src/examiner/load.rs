@@ -134,7 +134,7 @@ fn thread_states(process: Process) -> String {
     entries(format!("/proc/{}/task", process.0)).iter().filter_map(state).collect()
 }
 
-fn is_frozen(group: &Path) -> bool {
+pub(super) fn is_frozen(group: &Path) -> bool {
     text(group.join("cgroup.events")).contains("frozen 1")
 }
 

@@ -119,7 +119,7 @@ impl Process {
         let groups = self.read("cgroup");
         let group = groups.lines().find_map(|line| line.strip_prefix("0::"));
         self.stat().first().is_some_and(|state| state == "T")
-            || group.is_some_and(|it| text(format!("/sys/fs/cgroup{it}/cgroup.events")).contains("frozen 1"))
+            || group.is_some_and(|it| super::load::is_frozen(format!("/sys/fs/cgroup{it}").as_ref()))
     }
 
     /// When it started, in the kernel's ticks. That tells it from a later process with its ID.

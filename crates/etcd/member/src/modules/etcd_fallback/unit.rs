@@ -1,6 +1,7 @@
 //! The rollback for a unit: a drop-in that starts etcd as it ran. The user's files stay as they are.
 
 use super::former::{Former, READ_AT_START};
+use crate::rollback::with_mode;
 use quorate_module::files::{self, WantedAttributes, io_failure};
 use quorate_module::{Ctx, Failure};
 use std::path::{Path, PathBuf};
@@ -50,7 +51,6 @@ pub(super) fn install(ctx: &Ctx, unit: &str, former: &Former) -> Result<(), Fail
     std::fs::create_dir_all(path.parent().unwrap_or(&path))
         .map_err(|error| io_failure("could not write", &name, &error))?;
 
-    let with_mode = |mode: &str| WantedAttributes { mode: Some(mode.into()), ..WantedAttributes::default() };
     let mut text = text(former);
     for (number, (named, content)) in former.files.iter().enumerate() {
         let (copy, seen) = (copy(unit, number), Path::new(&former.directory).join(named));
