@@ -2,13 +2,16 @@
 //! guard, the planner and its advice are the shipped code, and get nothing but what members and hosts can report.
 //!
 //! `scenarios` replays the text files in `tests/scenarios`; `histories` and `setup` run random ones.
+//! `abandoned` interrupts the operations on a model of Patroni.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic, as tests do")]
 
+mod abandoned;
 mod faults;
 mod histories;
 mod observation;
 mod operator;
+mod patroni;
 mod pods;
 mod raft;
 mod restore;
