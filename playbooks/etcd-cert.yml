@@ -41,7 +41,7 @@
         tasks_from: give
       vars:
         etcd_client_gives: ca
-      when: etcd_cert | default('') in ['ca', 'ca_trust', 'ca_issue', 'ca_drop']
+      when: etcd_cert | default('') in ['ca', 'ca_trust', 'ca_issue', 'ca_drop'] or pki_ca_file | default('') != ''
 
 - name: etcd-cert trust both CAs on clients
   hosts: pgsql

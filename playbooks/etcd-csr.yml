@@ -41,6 +41,12 @@
         tasks_from: requests
       when: etcd_apps is defined and inventory_hostname == etcd_speaker
 
+    - name: Write requests for other Patronis
+      ansible.builtin.include_role:
+        name: etcd_clients
+        tasks_from: signed
+      when: groups['etcd_clients'] is defined
+
 - name: etcd-csr write requests for Patroni
   hosts: pgsql
   gather_facts: true

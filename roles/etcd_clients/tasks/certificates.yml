@@ -14,3 +14,4 @@
   loop: "{{ etcd_client_certificates.certificates | default([]) }}"
   loop_control:
     loop_var: etcd_client_certificate
+  when: pki_ca_file | default('') == '' or etcd_client_certificate.path is not match('/etc/quorate/')    # give.yml has replaced those

@@ -2,6 +2,8 @@
 #
 #   etcd_client_gives     tls, ca or login
 #   etcd_client_members   the endpoints that they get, if these change
+- ansible.builtin.import_tasks: signed.yml
+
 - name: Give other Patronis and vip-managers the settings for etcd that they lack
   etcd_patroni:
     state: working

@@ -62,5 +62,13 @@
     quorate_summary: true
   when: inventory_hostname == etcd_speaker and not etcd_move_any
 
+- name: Check that a company's CA has signed what other Patronis need
+  ansible.builtin.include_role:
+    name: etcd_clients
+    tasks_from: signed
+  vars:
+    etcd_client_needs_tls: true
+  when: etcd_move_any and etcd_tls | bool and pki_ca_file | default('') != ''
+
 - ansible.builtin.import_tasks: begin.yml
   when: etcd_move_any

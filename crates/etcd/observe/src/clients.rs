@@ -122,6 +122,10 @@ pub fn wanted(context: &EtcdContext, cluster: &Cluster) -> WantedClients {
         auth: variable(context, cluster, "etcd_auth").and_then(|it| it.to_bool_loose()),
         users: users.filter_map(|user| user.get("name").map(str_of)).collect(),
         schedule: variable(context, cluster, "etcd_backup_schedule").map(|it| str_of(&it)),
+        replaces_ca: cluster.spec.members.first().is_some_and(|member| {
+            let folder = certificates::folder(&context.scope(&member.host), "pki_dir", "files/pki");
+            ["ca.next.crt", "ca.old.crt", "ca.expired.crt"].iter().any(|name| folder.join(name).exists())
+        }),
     }
 }
 

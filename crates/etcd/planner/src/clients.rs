@@ -96,6 +96,8 @@ pub struct WantedClients {
     pub users: Vec<String>,
     /// `etcd_backup_schedule`.
     pub schedule: Option<String>,
+    /// The project has an old and a new CA.
+    pub replaces_ca: bool,
 }
 
 /// A host of the group `pgsql`.
@@ -195,8 +197,10 @@ pub struct Patroni {
     pub endpoints: Vec<String>,
     /// Whether it connects to them with TLS.
     pub has_tls: bool,
-    /// An operation can edit them, and its other settings for etcd.
+    /// An operation can edit them.
     pub has_list: bool,
+    /// It can edit its CA, certificate and login.
+    pub has_access: bool,
     /// The names in its endpoints and those of vip-manager, with each address that its host finds for them.
     pub addresses: Vec<(String, String)>,
     /// What the process is connected to, as `address:port`.
@@ -272,8 +276,10 @@ pub struct VipManager {
     pub endpoints: Vec<String>,
     /// Whether it connects to them with TLS.
     pub has_tls: bool,
-    /// An operation can edit them, and its other settings for etcd.
+    /// An operation can edit them.
     pub has_list: bool,
+    /// It can edit its CA, certificate and login.
+    pub has_access: bool,
     /// It has started after its file was written, or does not run.
     pub knows_config: bool,
     /// Its process has a connection.

@@ -53,7 +53,7 @@ pub enum Request {
     AppLogin,
     /// The hosts on which Patroni runs, and their `targets` for Prometheus.
     Hosts,
-    /// The certificates of the Patronis and vip-managers that `pgsql.yml` has not set up.
+    /// The `certificates` of the Patronis and vip-managers that `pgsql.yml` has not set up, and the `hosts` of these Patronis.
     Certificates,
     /// The `restarts` of vip-managers that are older than a member, or of all if the members on `hosts` have just stopped.
     Watches { hosts: Vec<String> },
@@ -160,10 +160,13 @@ async fn answer(call: &EtcdCall<'_>, request: Request) -> Result<Dict, TaskFailu
 async fn certificates(session: &mut EtcdSession<'_>, context: &EtcdContext) -> Dict {
     let inspected = inspect(context, session.cluster.name(), &[], script::TIMEOUT).await;
     let seen = session.look().await;
-    let mut found = Vec::new();
+    let (mut found, mut hosts) = (Vec::new(), Vec::new());
     for patroni in inspected.with_keys(&session.reach, &seen).await.patronis {
         if patroni.owner == Owner::Project {
             continue;
+        }
+        if !patroni.managed {
+            hosts.push(Value::dict(dict! {"host" => &patroni.host, "has_tls" => patroni.has_tls}));
         }
         for (path, _) in &patroni.certificates {
             let vip = patroni.vip.as_ref().filter(|it| {
@@ -174,7 +177,7 @@ async fn certificates(session: &mut EtcdSession<'_>, context: &EtcdContext) -> D
             found.push(Value::dict(dict! {"host" => &patroni.host, "path" => path, "restart" => unit}));
         }
     }
-    dict! {"certificates" => Value::list(found)}
+    dict! {"certificates" => Value::list(found), "hosts" => Value::list(hosts)}
 }
 
 pub(super) fn list(texts: &[String]) -> Value {

@@ -11,7 +11,7 @@ use super::sources::Sources;
 use quorate_host::clients::{self as reported, variables_file};
 use quorate_planner::clients::Api;
 use quorate_planner::clients::configuration::{self, File, MARK, VIP_LISTS};
-use quorate_planner::clients::endpoints::pair;
+use quorate_planner::clients::endpoints::{pair, split_login};
 use quorate_value::{FileId, Value, dict, to_json};
 use quorate_yaml::{EmitStyle, to_yaml};
 use std::collections::BTreeMap;
@@ -247,6 +247,11 @@ impl Editor {
         self.with(Some(&["member:1".to_owned()]), &Settings::new()).is_some()
     }
 
+    /// Whether it can get another CA, certificate and login.
+    pub(super) fn has_access(&self) -> bool {
+        self.with(None, &self.program.access().map(|name| (name, text("x"))).into()).is_some()
+    }
+
     fn patroni_with(&self, list: Option<&[String]>, settings: &Settings) -> Option<Edit> {
         let now = self.after(&[]).filter(|it| it.section().is_some_and(|(api, _)| api == Api::V3))?;
         let (place, members) = now.members("etcd3")?;
@@ -267,15 +272,26 @@ impl Editor {
                 all.extend(members.contains("https://").then(|| (PROTOCOL, text("https"))));
                 list
             }
-            // DNS or a proxy leads to the members.
-            _ => return None,
+            // DNS or a proxy leads to the members, and decides on TLS.
+            _ if list.is_some() || settings.iter().any(|it| it.0 == PROTOCOL) => return None,
+            _ => None,
         };
         all.extend(settings.iter().cloned());
 
-        let in_file = || {
-            let has_section = |it: &&(String, Text)| parse(&it.1).is_some_and(|it| it.get("etcd3").is_some());
-            let (path, old) = self.files.iter().rfind(has_section)?;
+        // At its start, Patroni takes the login from this URL, and at a change of its cluster's settings from the section.
+        if place.ends_with("proxy")
+            && let Some((user, password)) = all.get("username").zip(all.get("password"))
+        {
+            let url = split_login(&members).0.replacen("://", &format!("://{}:{}@", **user, **password), 1);
+            all.insert("proxy", url.into());
+        }
+
+        let has_section = |it: &&(String, Text)| parse(&it.1).is_some_and(|it| it.get("etcd3").is_some());
+        let in_file = |(path, old): &(String, Text)| {
             let mut new = Zeroizing::new(in_block_style(old, "etcd3")?);
+            if !configuration::has_block(&new, "etcd3") {
+                new = format!("{}\netcd3:\n  {}: ''\n", new.trim_end(), all.keys().next()?).into();
+            }
             if let Some(list) = list {
                 new = configuration::with_hosts(&new, list)?.into();
             }
@@ -300,11 +316,17 @@ impl Editor {
                 let has = |name: &str| Zeroizing::new(new.of_etcd("etcd3", name).unwrap_or_default());
                 new.endpoints("etcd3")
                     == list.map_or(own.clone(), |it| it.iter().map(|it| pair(it)).collect())
-                    && new.members("etcd3").is_some_and(|it| it.0.starts_with("etcd3.host"))
+                    && new.members("etcd3").is_some_and(|it| match list {
+                        Some(_) => it.0.starts_with("etcd3.host"),
+                        None => it.0 == place,
+                    })
                     && all.iter().all(|(name, value)| has(name) == *value)
             })
         };
-        in_file().filter(counts).or_else(|| in_variables().filter(counts))
+        let with_section = self.files.iter().rfind(has_section);
+        let edit = with_section.and_then(in_file).filter(counts).or_else(|| in_variables().filter(counts));
+        // A script sets its variables, which Patroni merges with a new section.
+        edit.or_else(|| self.files.last().filter(|_| with_section.is_none()).and_then(in_file).filter(counts))
     }
 
     fn vip_manager_with(&self, urls: Option<&[String]>, settings: &Settings) -> Option<Edit> {

@@ -376,6 +376,7 @@ impl Instance {
             endpoints: config.endpoints(section),
             has_tls: etcd("protocol").as_deref() == Some("https") || has_urls,
             has_list: editor.has_list(),
+            has_access: editor.has_access(),
             connections: service.connections.iter().map(ToString::to_string).collect(),
             api_address: pair(
                 &config

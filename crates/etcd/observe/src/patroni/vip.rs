@@ -147,6 +147,7 @@ pub(super) fn attach(
         endpoints,
         has_tls: urls.contains("https://"),
         has_list: instance.api == Api::V3 && doubt.is_none() && instance.vip_editor.has_list(),
+        has_access: instance.api == Api::V3 && doubt.is_none() && instance.vip_editor.has_access(),
         knows_config: service.knows_config || process.is_none(),
         other_name: settings
             .text(&["trigger-value", "nodename", "host"])

@@ -87,6 +87,16 @@ pub enum File {
 }
 
 impl File {
+    /// The names of its settings for the CA, the certificate, the key, the user and the password.
+    pub fn access(self) -> [&'static str; 5] {
+        match self {
+            Self::Patroni => ["cacert", "cert", "key", "username", "password"],
+            Self::VipManager => {
+                ["etcd-ca-file", "etcd-cert-file", "etcd-key-file", "etcd-user", "etcd-password"]
+            }
+        }
+    }
+
     /// The configuration with this text for a setting for etcd, or without the setting if the text is empty.
     pub fn with_setting(self, text: &str, name: &str, value: &str) -> Option<String> {
         self.with(text, name, (!value.is_empty()).then(|| quoted(value)).as_deref())

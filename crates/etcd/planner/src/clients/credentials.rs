@@ -69,7 +69,7 @@ pub fn own_user(prefix: &str) -> String {
 /// Whether an operation can edit the file of a program, and restart it.
 fn follows(program: &Program<'_>) -> bool {
     program.patroni.owner == Owner::Imported
-        && program.has_list
+        && program.has_access
         && (!program.is_patroni || super::operations::restartable(program.patroni).is_ok())
 }
 
@@ -238,8 +238,8 @@ mod tests {
         };
         assert_eq!(counts(&clients), [2; 4]);
 
-        (clients.patronis[0].owner, clients.patronis[0].has_list) = (Owner::Imported, true);
-        clients.patronis[0].vip.as_mut().unwrap().has_list = true;
+        (clients.patronis[0].owner, clients.patronis[0].has_access) = (Owner::Imported, true);
+        clients.patronis[0].vip.as_mut().unwrap().has_access = true;
         assert_eq!(counts(&clients), [0; 4]);
 
         // a login that the owner has chosen is not replaced

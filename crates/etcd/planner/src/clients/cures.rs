@@ -69,6 +69,7 @@ impl Fault {
                 Cure::StopPostgres(host.clone(), data.clone())
             }
             Self::ApiServerLeftStopped(host) => Cure::StartApiServer(host.clone()),
+            Self::CaUnfinished => Cure::RenewCa,
             Self::TimerStopped(unit) => Cure::StartTimer(unit.clone()),
             Self::Blocked { obstacle: Obstacle::NoGateway, .. } => {
                 Cure::Set(vec![Setting::new("enable-grpc-gateway", "true")])

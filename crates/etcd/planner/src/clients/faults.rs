@@ -190,6 +190,10 @@ pub enum Fault {
         "Patroni on {host} does not work, and none of its endpoints ({endpoints}) is one that a member advertises"
     )]
     Stray { host: String, endpoints: String },
+    #[error(
+        "the replacement of the CA is not finished, so certificates of the old one may still be accepted"
+    )]
+    CaUnfinished,
     #[error("the backup timer is stopped")]
     TimerStopped(String),
     #[error("the last run of the backup timer has failed")]
@@ -285,6 +289,7 @@ impl Fault {
             | Self::UnseenWithoutPrimary(_)
             | Self::Idle(_)
             | Self::Stray { .. }
+            | Self::CaUnfinished
             | Self::TimerStopped(_)
             | Self::TimerFailed(_) => Severity::Attention,
             Self::NotSetUp(_)
@@ -435,6 +440,7 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     }
     let limits_users = clients.auth.as_ref().is_some_and(|auth| auth.enabled)
         && !(wanted.apps.is_empty() && wanted.users.is_empty());
+    faults.extend(wanted.replaces_ca.then_some(Fault::CaUnfinished));
     faults.extend(Leaky::among(&clients.releases).filter(|_| limits_users).map(Fault::Leaky));
     faults.extend(
         not_set_up(clients, wanted).into_iter().chain(of_timer(clients, wanted).into_iter().flatten()),
@@ -735,6 +741,7 @@ mod tests {
             (|c, _| c.patronis[0].knows_config = false, Attention, "the configuration of Patroni on p has changed", "sync --clients -i x"),
             (|c, _| c.patronis[1].replicates = false, Attention, "PostgreSQL on r does not replicate", ""),
             (|c, _| keys(c).members.get_mut("r").unwrap().state = "starting".into(), Attention, "PostgreSQL on r has the state `starting`", ""),
+            (|_, w| w.replaces_ca = true, Attention, "the replacement of the CA is not finished", "renew --ca -i x"),
             (|c, _| c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: true }), Attention, "the last run", "journalctl -u b.service"),
             (|_, w| want(w, "new", "/pg/db/"), Attention, "PostgreSQL cluster db lacks a replica, since Patroni is not set up on new", "pgsql.yml -i x"),
             (|c, _| c.patronis[1].edited = vec!["pg_ttl"], Attention, "pgsql.yml has not applied the inventory's pg_ttl on r", "pgsql.yml -i x"),

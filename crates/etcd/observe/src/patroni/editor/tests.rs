@@ -97,6 +97,27 @@ fn variables_of_a_script_are_not_overridden() {
 }
 
 #[test]
+fn patroni_gets_a_login_although_its_members_cannot_be_edited() {
+    let login = vec![("username", text("u")), ("password", text("p"))];
+    for (file, of_script, expected) in [
+        ("etcd3:\n  srv: example\n", "", r#"0> etcd3:|  username: "u"|  password: "p"|  srv: example"#),
+        (
+            "etcd3:\n  proxy: https://old@a:1\n",
+            "",
+            r#"0> etcd3:|  username: "u"|  password: "p"|  proxy: "https://u:p@a:1""#,
+        ),
+        ("scope: s", "PATRONI_ETCD3_HOSTS=a", r#"0> scope: s|etcd3:|  username: "u"|  password: "p""#),
+        ("scope: s", "PATRONI_ETCD3_HOSTS=a|PATRONI_ETCD3_USERNAME=other", ""),
+        ("scope: s", "PATRONI_ETCD3_PROXY=http://a", ""),
+    ] {
+        let editor = Editor { overrides: None, ..patroni(file, of_script) };
+        assert_eq!(shown(editor.with(None, &login)), expected, "{file} {of_script}");
+        assert_eq!((editor.has_list(), editor.has_access()), (false, !expected.is_empty()));
+        assert!(editor.with(None, &vec![(PROTOCOL, text("https"))]).is_none() || !of_script.is_empty());
+    }
+}
+
+#[test]
 fn vip_manager_gets_its_members_where_it_has_them() {
     for (words, variables, file, expected) in [
         ("v", "", "endpoints: [a]\nip: x\n", r#"0> dcs-endpoints: ["n"]|ip: x"#),

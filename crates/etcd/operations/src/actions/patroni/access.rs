@@ -12,7 +12,7 @@ use quorate_cluster::Scheme;
 use quorate_cluster::rbac::Permission;
 use quorate_observe::clients::authority::Authority;
 use quorate_observe::clients::certificates::{self, common_name};
-use quorate_observe::context::cluster::value;
+use quorate_observe::context::cluster::{text, value};
 use quorate_observe::patroni::editor::{PROTOCOL, Settings};
 use quorate_observe::patroni::host::Instance;
 use quorate_planner::certificates::{distrusts, lacks_one};
@@ -54,6 +54,7 @@ type Login = (String, Zeroizing<String>);
 /// One of the two programs of a host.
 struct Client<'a> {
     file: File,
+    host: &'a str,
     unit: &'a str,
     has_tls: bool,
     user: Option<&'a str>,
@@ -63,28 +64,19 @@ struct Client<'a> {
 impl<'a> Client<'a> {
     /// `None` if there is no such program that uses etcd, or the roles write its file.
     fn of(instance: &'a Instance, file: File) -> Option<Self> {
+        let host = &instance.host;
         if file == File::Patroni {
             let (unit, user) = (instance.unit_name(), instance.user.as_deref());
             let (has_tls, credentials) = (instance.has_tls, &instance.credentials);
-            return (!instance.managed).then_some(Self { file, unit, has_tls, user, credentials });
+            return (!instance.managed).then_some(Self { file, host, unit, has_tls, user, credentials });
         }
         let vip = instance.vip.as_ref().filter(|vip| !vip.managed && !vip.endpoints.is_empty())?;
         let (unit, user) = (&vip.unit, vip.user.as_deref());
-        Some(Self { file, unit, has_tls: vip.has_tls, user, credentials: &vip.credentials })
+        Some(Self { file, host, unit, has_tls: vip.has_tls, user, credentials: &vip.credentials })
     }
 
     fn folder(&self) -> String {
         format!("{FOLDER}/{}", self.unit)
-    }
-
-    /// The names of its settings for the CA, the certificate, the key, the user and the password.
-    fn names(&self) -> [&'static str; 5] {
-        match self.file {
-            File::Patroni => ["cacert", "cert", "key", "username", "password"],
-            File::VipManager => {
-                ["etcd-ca-file", "etcd-cert-file", "etcd-key-file", "etcd-user", "etcd-password"]
-            }
-        }
     }
 }
 
@@ -124,7 +116,9 @@ impl Demand {
                     Some(file) if !distrusts(&file.text, all) => lacks_one(&file.text, all),
                     _ => is_locked_out,
                 };
-                lacks.certificate = own.is_some_and(|pem| self.authority.would_replace(pem));
+                lacks.certificate = certificate.as_ref().is_some_and(|file| {
+                    self.authority.would_replace(client.host, &file.text, file.path.starts_with(FOLDER))
+                });
             }
             // etcd's JSON gateway rejects a certificate with a common name
             Gift::Login if client.file == File::Patroni => {
@@ -147,7 +141,9 @@ impl Work<'_> {
         let Some(gift) = self.request.gift() else { return Ok(None) };
         let members = &self.store.session.cluster.spec.members;
         let has_tls = members.iter().any(|it| it.client.scheme() == Scheme::Https);
-        let authority = Authority::in_folder(&certificates::folder(self.call.scope, "pki_dir", "files/pki"));
+        let is_external = text(self.call.scope, "pki_ca_file").is_some_and(|file| !file.is_empty());
+        let authority =
+            Authority::in_folder(&certificates::folder(self.call.scope, "pki_dir", "files/pki"), is_external);
 
         let has_auth = self.store.has_auth().await?;
         let mut demand = Demand { gift, has_tls, has_auth, authority, users: None, login: None };
@@ -208,7 +204,7 @@ impl Work<'_> {
         let is_locked_out = demand.gift == Gift::Ca && has_new_ca
             || instance.patronictl(&self.context, "list -f json").await.is_err();
         let lacks = demand.lacks(&client, is_locked_out);
-        let [ca, certificate, key, user, password] = client.names();
+        let [ca, certificate, key, user, password] = file.access();
 
         let (mut files, mut settings) = (Vec::new(), Settings::new());
         if lacks.ca {
@@ -219,8 +215,10 @@ impl Work<'_> {
         } else if lacks.certificate {
             let days =
                 |name, default| value(self.call.scope, name).and_then(|it| it.as_int()).unwrap_or(default);
-            let issued =
-                demand.authority.issue(days("pki_days", 730), days("pki_back_days", 1)).map_err(|why| {
+            let issued = demand
+                .authority
+                .issue(client.host, days("pki_days", 730), days("pki_back_days", 1))
+                .map_err(|why| {
                     TaskFailure::action(format!(
                         "cannot issue a certificate for {} on {}: {why}",
                         client.unit, instance.host
@@ -272,7 +270,7 @@ impl Work<'_> {
 /// Whether a program runs with these settings at its next start. A flag or a variable may override its file.
 pub(super) fn has_all(instance: &Instance, file: File, settings: &Settings) -> bool {
     let Some(client) = Client::of(instance, file) else { return settings.is_empty() };
-    let [ca, certificate, _, user, _] = client.names();
+    let [ca, certificate, _, user, _] = file.access();
     let Credentials { ca: own_ca, certificate: own, .. } = client.credentials;
     settings.iter().all(|(name, value)| match *name {
         PROTOCOL => client.has_tls,
@@ -302,12 +300,13 @@ mod tests {
     fn demand(gift: Gift, authorities: &str, users: Option<&str>) -> Demand {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("ca.crt"), pem(authorities)).unwrap();
-        let (authority, users) = (Authority::in_folder(folder.path()), users.map(|it| vec![it.to_owned()]));
+        let (authority, users) =
+            (Authority::in_folder(folder.path(), false), users.map(|it| vec![it.to_owned()]));
         Demand { gift, has_tls: true, has_auth: false, authority, users, login: None }
     }
 
     fn client<'a>(credentials: &'a Credentials, user: Option<&'a str>) -> Client<'a> {
-        Client { file: File::VipManager, unit: "", has_tls: true, user, credentials }
+        Client { file: File::VipManager, host: "a", unit: "", has_tls: true, user, credentials }
     }
 
     #[test]
@@ -325,6 +324,26 @@ mod tests {
             let found = demand(Gift::Ca, authorities, None).lacks(&client(&credentials, None), is_locked_out);
             assert_eq!(found, Lacks { ca: lacks, ..Lacks::default() }, "{path} {trusted} {authorities}");
         }
+    }
+
+    #[test]
+    fn certificate_follows_what_a_company_has_signed() {
+        let folder = tempfile::tempdir().unwrap();
+        let lacks = |path: &str, present| {
+            let authority = Authority::in_folder(folder.path(), true);
+            let certificate = Some(PemFile { path: path.into(), text: pem(present), is_unread: false });
+            let credentials = Credentials { certificate, ..Credentials::default() };
+            Demand { authority, ..demand(Gift::Ca, "", None) }
+                .lacks(&client(&credentials, None), false)
+                .certificate
+        };
+        assert!(!lacks("/own", "theirs") && lacks("/etc/quorate/a", "retired"));
+
+        std::fs::create_dir(folder.path().join("patroni")).unwrap();
+        for name in ["a.crt", "a.key"] {
+            std::fs::write(folder.path().join("patroni").join(name), pem("signed")).unwrap();
+        }
+        assert!(lacks("/own", "theirs") && !lacks("/etc/quorate/a", "signed"));
     }
 
     #[test]

@@ -46,6 +46,7 @@ impl Work<'_> {
         settings: &Settings,
     ) -> Result<Instance, TaskFailure> {
         let (host, list) = (&instance.host, self.list_for(instance.program(), &instance.endpoints, settings));
+        let list = list.filter(|_| instance.has_list || !is_only_access(settings));
         if list.is_none() && settings.is_empty() {
             return Ok(instance.clone());
         }
@@ -98,6 +99,7 @@ impl Work<'_> {
             return Ok(instance.clone());
         };
         let list = self.list_for(program, &vip.endpoints, settings).filter(|_| self.adopts || !vip.managed);
+        let list = list.filter(|_| vip.has_list || !is_only_access(settings));
         if list.is_none() && settings.is_empty() {
             return Ok(instance.clone());
         }
@@ -106,7 +108,7 @@ impl Work<'_> {
         let urls: Vec<String> =
             list.as_ref().unwrap_or(&vip.endpoints).iter().map(|it| format!("{scheme}://{it}")).collect();
         let edit = instance.vip_editor.with(list.as_ref().map(|_| urls.as_slice()), settings);
-        let written = match edit.filter(|_| vip.has_list) {
+        let written = match edit.filter(|_| if list.is_some() { vip.has_list } else { vip.has_access }) {
             None => Err("they are from a script or another place that cannot be edited".to_owned()),
             Some(_) if !self.is_in_charge(instance) => Err("its host is in the group pgsql".to_owned()),
             Some(edit) if self.call.check => Ok(edit.path),
@@ -183,7 +185,10 @@ impl Work<'_> {
         }
 
         let program = if file == File::Patroni { Some(now.program()) } else { now.vip_program() };
-        let lacks_members = program.is_some_and(|it| self.list_for(it, &[], &Settings::new()).is_some());
+        let has_list =
+            if file == File::Patroni { instance.has_list } else { instance.vip.iter().any(|it| it.has_list) };
+        let lacks_members =
+            has_list && program.is_some_and(|it| self.list_for(it, &[], &Settings::new()).is_some());
         if !lacks_members && access::has_all(&now, file, settings) {
             self.edited.insert((host.clone(), path.to_owned()));
             return Ok(now);
@@ -225,6 +230,11 @@ impl Work<'_> {
             || !self.endpoints.is_empty()
                 && programs.any(|it| departure::endpoints(it, &known, &self.endpoints).is_some())
     }
+}
+
+/// Whether these settings are of use without a new list of members.
+fn is_only_access(settings: &Settings) -> bool {
+    !settings.is_empty() && !gets_tls(settings)
 }
 
 fn gets_tls(settings: &Settings) -> bool {
