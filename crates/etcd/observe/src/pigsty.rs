@@ -65,7 +65,7 @@ const GENERATIONS: [Generation; 4] = [
     V3,
     Generation { releases: &["3.6", "3.7"], guards_removal: true, ..V3 },
     Generation {
-        releases: &["4.0", "4.1", "4.2", "4.3", "4.4", "4.5"],
+        releases: &["4.0", "4.1", "4.2", "4.3", "4.4", "4.5", "4.6", "4.7"],
         // That tag sets the password in etcd again, which ends the logins of all clients.
         clients: ("pgsql.yml", &["-t", "pg_conf,pg_vip_config", "--skip-tags", "pg_etcd"]),
         patronictl: ("infra.yml", &["-t", "env_patroni"]),
@@ -84,7 +84,7 @@ impl Generation {
         GENERATIONS.iter().find(|generation| generation.releases.contains(&release))
     }
 
-    /// The releases that have one: `2.6 to 4.5`.
+    /// The releases that have one: `2.6 to 4.7`.
     pub fn known() -> String {
         let mut all = GENERATIONS.iter().flat_map(|generation| generation.releases).copied();
         format!("{} to {}", all.next().unwrap_or_default(), all.next_back().unwrap_or_default())
@@ -136,6 +136,6 @@ mod tests {
         let first = |version| Generation::of(version).map(|generation| generation.releases[0]);
         let versions = ["v2.6.1", "v3.0.4", "v3.4.1", "v3.5.0", "v3.6.1", "v4.0.0", "v4.5.0"];
         assert_eq!(versions.map(first), ["2.6", "2.6", "2.6", "3.5", "3.6", "4.0", "4.0"].map(Some));
-        assert_eq!(["v2.5.1", "v4.6.0", "v4.50.0", "v4.5.0-b1", "4.5", ""].map(first), [None; 6]);
+        assert_eq!(["v2.5.1", "v4.8.0", "v4.50.0", "v4.5.0-b1", "4.5", ""].map(first), [None; 6]);
     }
 }

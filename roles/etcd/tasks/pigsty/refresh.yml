@@ -16,7 +16,6 @@
     adopt: true
     timeout: "{{ etcd_client_timeout | default(60) }}"
     required: "{{ etcd_client_ready | default(true) }}"
-  when: not ansible_check_mode or etcd_restore | default('') == ''    # a plan cannot see the restored data
   any_errors_fatal: true
 
 # A restore changes no list.

@@ -523,6 +523,10 @@ impl Work<'_> {
         self.call.check && (by_role || self.rewritten.contains(&instance.host))
     }
 
+    fn is_restore(&self) -> bool {
+        text(self.call.scope, "etcd_restore").as_deref() == Some(self.store.session.cluster.name())
+    }
+
     /// Why a Patroni has to restart even if it works now.
     fn outdated(&self, instance: &Instance, history: &str, keys: &ClusterKeys) -> Option<&'static str> {
         match () {
@@ -533,7 +537,9 @@ impl Work<'_> {
             {
                 Some("it has started with other endpoints or another login")
             }
-            () if instance.history.as_ref().is_some_and(|known| known != history) => {
+            () if instance.history.as_ref().is_some_and(|known| known != history)
+                || self.call.check && self.is_restore() =>
+            {
                 Some("etcd was restored or rebuilt")
             }
             () if self.lacks_fence(instance, keys) || self.gains_fence(instance, keys) => {
@@ -611,7 +617,9 @@ impl Work<'_> {
                 )));
             }
             let is_late = self.is_over(since, self.timeout + 2 * keys.loop_wait());
-            if is_late || progress.iter().all(Progress::is_settled) {
+            let may_recover = !self.call.run.is_interrupted()
+                && watched.iter().zip(&progress).any(|(instance, now)| instance.runs() && now.is_overdue());
+            if is_late || progress.iter().all(Progress::is_settled) && !may_recover {
                 return self.report(&watched, &progress);
             }
             tokio::time::sleep(PAUSE).await;
@@ -666,8 +674,7 @@ impl Work<'_> {
     /// once and then watches it from that revision, so it restarts if etcd has another history now.
     async fn place_address(&mut self, instances: &[Instance], history: &str) -> Result<(), TaskFailure> {
         let (began, prefix) = (Instant::now(), &instances[0].prefix);
-        let is_restore =
-            text(self.call.scope, "etcd_restore").as_deref() == Some(self.store.session.cluster.name());
+        let is_restore = self.is_restore();
         let mut restarted: Vec<String> = Vec::new();
         let mut since = began;
         let mut instances = instances.to_vec();

@@ -86,6 +86,11 @@ impl Progress {
         self.is_restarted && matches!(self.verdict, Verdict::Undecided(NO_KEY | NOT_RENEWED))
     }
 
+    /// Whether its key is overdue, and has not expired yet. One that cannot be restarted may still renew it.
+    pub fn is_overdue(&self) -> bool {
+        self.verdict == Verdict::Broken(NOT_RENEWED)
+    }
+
     /// Why it still has to restart.
     pub fn due(&self) -> Option<&'static str> {
         match self.verdict {
