@@ -17,6 +17,7 @@ use quorate_planner::command::{REFRESH, STATUS};
 use quorate_planner::{Advice, Cure};
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
+use quorate_value::quote::shell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
@@ -38,7 +39,7 @@ pub(super) struct Check {
 pub(super) async fn verify(session: &mut EtcdSession<'_>, check: &Check) -> Result<Vec<String>, TaskFailure> {
     let context = EtcdContext::of(session.call);
     let mut found = Vec::new();
-    let mut report = Vec::new();
+    let (mut report, mut copy) = (Vec::new(), None);
     let mut inspected = Inspected::default();
     if !session.call.check {
         inspected = inspect(&context, session.cluster.name(), &check.hosts, script::TIMEOUT).await;
@@ -56,6 +57,7 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>, check: &Check) -> Resu
                 "interrupted before the clients were checked; `{STATUS}` shows them"
             )));
         }
+        copy = found.iter().find_map(|fault| new_copy(&context, &clients, fault));
         let noted = faults(&clients, &WantedClients::default()).into_iter().filter(|it| {
             matches!(
                 it,
@@ -119,9 +121,23 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>, check: &Check) -> Resu
         "cluster {} is healthy, but {}{}",
         session.cluster.name(),
         reasons.join("; "),
-        next.unwrap_or_default()
+        next.or(copy).unwrap_or_default()
     );
     Err(TaskFailure::action(text).because(FailureCause::NotWorking))
+}
+
+/// The advice for a replica that may have been away for longer than its primary keeps WAL.
+fn new_copy(context: &EtcdContext, clients: &Clients, fault: &Fault) -> Option<String> {
+    let is_behind = |it: &&Patroni| fault.is_about(it) && !it.primary && !it.replicates;
+    let replica =
+        clients.patronis.iter().find(is_behind).filter(|_| matches!(fault, Fault::Postgres { .. }))?;
+    Some(format!(
+        ". If it says that a WAL segment has already been removed, copy the primary's data again: quorate patronictl{} reinit {} {} \
+         --force --wait",
+        inventories(context),
+        shell(replica.scope()),
+        shell(&replica.name)
+    ))
 }
 
 /// For a plan: the lines about what the inventory changes in the databases, which the run would leave as it is.

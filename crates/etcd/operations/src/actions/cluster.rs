@@ -148,8 +148,11 @@ pub(super) async fn health(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     if call.check {
         return Ok(dict! {"changed" => false, "skipped" => true});
     }
+    let is_named = args.has("members");
     let EtcdSession { cluster, mut reach, .. } = session;
     let context = super::context(call);
+    let mut serving = cluster.clone();
+    serving.spec.members.retain(|it| is_named || context.memory.drains.of(&it.host).is_none());
     let stays_learner = |host: &str| context.has_host(host) && flag(&context.scope(host), "etcd_learner");
     let expect_of = |host: &str| if stays_learner(host) { Expect::Learner } else { expect };
     // What some members answer says nothing about the state of their cluster.
@@ -164,7 +167,7 @@ pub(super) async fn health(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         if is_whole {
             reach.record(call.run, &cluster, &seen);
         }
-        let missing = missing_conditions(&cluster, &seen, expect_of, count);
+        let missing = missing_conditions(&serving, &seen, expect_of, count);
         if missing.is_empty() {
             return Ok(cluster_result(&cluster, &seen, reach.trouble.as_deref()));
         }
@@ -190,7 +193,7 @@ pub(super) async fn health(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
                     TaskFailure::action(format!("{message}. {problems}")).because(FailureCause::Unhealthy)
                 );
             }
-            let unreachable = cluster.spec.members.iter().find(|spec| {
+            let unreachable = serving.spec.members.iter().find(|spec| {
                 seen.find(&TargetMember::host(&spec.host)).is_none_or(|member| member.status.is_none())
             });
             let help = unreachable.map(|spec| {

@@ -194,9 +194,15 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
 /// The faults that make it unsafe to take a host away, or show that one is not fully back.
 pub fn unready(clients: &Clients) -> Vec<Fault> {
     let mut faults = super::faults(clients, &WantedClients::default());
-    faults.retain(|it| {
-        it.severity() == Severity::Broken
-            || matches!(it, Fault::Postgres { .. } | Fault::Paused(_) | Fault::OldApi(_) | Fault::Unread(_))
+    faults.retain(|fault| match fault {
+        Fault::Postgres { .. } | Fault::Idle(_) | Fault::Paused(_) | Fault::OldApi(_) | Fault::Unread(_) => {
+            true
+        }
+        // A Patroni has only one fault, and this one comes before that of its replication.
+        Fault::Outdated(_) => {
+            clients.patronis.iter().any(|it| fault.is_about(it) && !clients.leads(it) && !it.replicates)
+        }
+        _ => fault.severity() == Severity::Broken,
     });
     faults
 }
@@ -339,6 +345,18 @@ mod tests {
 
     fn upgrade(clients: &Clients, to: &str) -> Result<Vec<String>, Refusal> {
         check_upgrade(clients, Release::parse(to).unwrap(), "")
+    }
+
+    #[test]
+    fn replica_is_ready_only_while_it_streams() {
+        let is_ready = |change: fn(&mut Patroni)| {
+            let mut clients = clients();
+            change(&mut clients.patronis[1]);
+            unready(&clients).is_empty()
+        };
+        assert!(is_ready(|_| ()) && is_ready(|it| it.knows_config = false));
+        assert!(!is_ready(|it| (it.is_idle, it.settings) = (true, Some(Settings::default()))));
+        assert!(!is_ready(|it| (it.knows_config, it.replicates) = (false, false)));
     }
 
     #[test]

@@ -208,6 +208,9 @@ fn release(ctx: &Ctx, user: Option<&str>, patronictl: &str) -> Option<String> {
     by_interpreter().or_else(|| run(&[patronictl, "version"]))
 }
 
+/// The seconds after which a receiver of WAL counts as one that streams, even if it has got nothing.
+const RECEIVER_LASTS: f64 = 2.0;
+
 /// A state in `pg_control`, where it follows the identifier and two versions.
 const IN_CRASH_RECOVERY: u32 = 4;
 
@@ -233,7 +236,11 @@ fn postgres(data: &str) -> Postgres {
 
     let receives = |process: &Process| {
         let title = process.read("cmdline");
-        title.starts_with("postgres: ") && ["walreceiver", "wal receiver"].iter().any(|it| title.contains(it))
+        // One that the primary turns away exists for a moment every few seconds. The title changes only with new WAL.
+        let has_lasted = || process.started_exactly().is_some_and(|started| now() - started > RECEIVER_LASTS);
+        title.starts_with("postgres: ")
+            && ["walreceiver", "wal receiver"].iter().any(|it| title.contains(it))
+            && (title.contains(" streaming ") || has_lasted())
     };
     let processes = if runs { Process::all() } else { Vec::new() };
     let is_own = |process: &&Process| process.stat().get(1) == pid.map(|pid| pid.to_string()).as_ref();
@@ -247,7 +254,7 @@ fn postgres(data: &str) -> Postgres {
         settings: text(file("patroni.dynamic.json")).into(),
         runs: runs && has_started && !has_crashed,
         is_primary: runs && !file("standby.signal").exists() && !file("recovery.conf").exists(),
-        replicates: processes.iter().any(receives),
+        replicates: processes.iter().filter(is_own).any(receives),
     }
 }
 
