@@ -32,6 +32,7 @@ use quorate_report::Event;
 use quorate_run::actions::ActionCall;
 use recognise::{Action, Target};
 use state::Phase;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use turn::Taken;
 
@@ -49,6 +50,12 @@ pub(crate) fn actions(call: &ActionCall<'_>) -> Vec<Action> {
 }
 
 impl Guard {
+    /// Records a task that may pause a cluster.
+    pub(crate) fn note_pause(&self, call: &ActionCall<'_>) {
+        let (module, args) = crate::recognise::as_module(call);
+        self.databases.may_have_paused.fetch_or(recognise::may_pause(module, &args), Ordering::Relaxed);
+    }
+
     /// Waits until the clusters of the host can spare its instances. A task that `ends_member` of etcd leaves them stopped.
     pub(crate) async fn take_turn(
         &self,

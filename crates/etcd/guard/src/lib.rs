@@ -157,6 +157,7 @@ impl Guard {
     /// Checks whether the step may run now. Waits for the lock of the cluster, and for temporary reasons to end.
     pub async fn check_step(&self, call: &ActionCall<'_>) -> Result<Option<Permit>, RefusedStep> {
         let (detected, actions) = (recognise::detected(call), database::actions(call));
+        self.note_pause(call);
         if detected.is_empty() && actions.is_empty() {
             return self.spared.check(call).map(|()| None);
         }

@@ -13,6 +13,8 @@ use quorate_observe::context::refusal::{RefusedStep, UNCHANGED};
 use quorate_observe::patroni::{keys, switchover};
 use quorate_planner::clients::{Clients, ClusterKeys};
 use quorate_report::Event;
+use quorate_value::quote::shell;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// The least time to wait for an instance. The same task may be about to stop it.
@@ -31,6 +33,8 @@ enum Lack {
     Instance,
     /// The primary has no successor.
     Replica,
+    /// After a boot, nobody would start PostgreSQL: the cluster is paused, and not by this run.
+    Start,
 }
 
 /// What the wait for one instance has done so far.
@@ -77,6 +81,9 @@ impl Guard {
             }
 
             self.refuse_unless_accepted(call, taken, &obstacle, &progress)?;
+            if obstacle.kind == Lack::Start {
+                break Verdict::Paused;
+            }
             if obstacle.kind == Lack::Replica || call.check || progress.is_degraded {
                 break Verdict::Spared;
             }
@@ -136,6 +143,16 @@ impl Guard {
         let unfinished = |why: String, until| Err(Obstacle { kind: Lack::Instance, why, until });
 
         Ok(match (verdict, moved) {
+            (Verdict::Paused, _)
+                if taken.reboots() && !self.databases.may_have_paused.load(Ordering::Relaxed) =>
+            {
+                let why = format!(
+                    "end the pause:   quorate patronictl{} resume --wait {}",
+                    inventories(&observer.context),
+                    shell(own.scope())
+                );
+                Err(Obstacle { kind: Lack::Start, why, until: now })
+            }
             (Verdict::Broken(why), Some(until)) => unfinished(why, until),
             (Verdict::Spared, Some(until)) => {
                 let has_address = own.vip.as_ref().is_some_and(|vip| vip.has_address);
@@ -275,6 +292,13 @@ impl Guard {
             Lack::Replica => (
                 format!(
                     "the {step} would leave PostgreSQL cluster {scope} without a primary: no replica can take over"
+                ),
+                policy.allow_outage,
+                quorate_planner::risk::OUTAGE,
+            ),
+            Lack::Start => (
+                format!(
+                    "the {step} would leave its PostgreSQL stopped, since cluster {scope} is paused, and Patroni then starts nothing"
                 ),
                 policy.allow_outage,
                 quorate_planner::risk::OUTAGE,

@@ -89,6 +89,12 @@ pub(super) fn is_package(name: &str) -> bool {
     is_server || is_patroni_package(name)
 }
 
+/// Whether a task may pause a cluster.
+pub(super) fn may_pause(module: &str, args: &Dict) -> bool {
+    let names_pause = || args.values().any(|value| str_of(value).contains("pause"));
+    module.contains("patroni") || (module == "uri" || recognise::runs_commands(module)) && names_pause()
+}
+
 pub(super) fn of_module(module: &str, args: &Dict) -> Vec<Action> {
     if recognise::installs_packages(module) {
         return Vec::from_iter(of_package_module(module, args));

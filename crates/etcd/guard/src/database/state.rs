@@ -6,7 +6,7 @@ use quorate_observe::patroni::host::Instance;
 use quorate_playbook::playbook::number;
 use quorate_playbook::program::StepId;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -23,6 +23,8 @@ pub(crate) struct Databases {
     steps: Mutex<HashMap<Arc<str>, (StepId, Phase)>>,
     /// The number of hosts that come to a group of etcd once their instances may stop.
     pub(super) deciding: AtomicUsize,
+    /// A task may have paused a cluster, so the playbook is in charge of its pause.
+    pub(super) may_have_paused: AtomicBool,
 }
 
 /// How far a host is with its step.

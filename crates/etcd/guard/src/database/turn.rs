@@ -93,6 +93,11 @@ impl Turn {
 }
 
 impl Taken {
+    /// Whether the task reboots the host of a PostgreSQL that runs.
+    pub(super) fn reboots(&self) -> bool {
+        self.action.target == Target::Host && self.cost == Cost::Restart && !self.observer.own.is_idle
+    }
+
     pub(super) fn new(observer: Observer, cost: Cost, action: Action) -> Self {
         Self { observer, cost, action, held: None, comes_back: false }
     }
