@@ -76,7 +76,7 @@ def build(site: Site) -> None:
     CLIENTS[world.clients][1](site)
     if world.origin == "quorate" and world.has_project and world.clients.startswith("patroni"):
         with (site.lab.project / site.inventory).open("a") as inventory:
-            inventory.write(f"etcd_clients: {json.dumps({'hosts': dict.fromkeys(site.hosts[:2])})}\n")
+            inventory.write(f"etcd_clients: {json.dumps({'hosts': dict.fromkeys(site.patronis)})}\n")
     for name, probe in site.probes.items():
         wait_for(name, partial(site.lab.on, site.client, probe))
     if world.pace != "usual":

@@ -108,7 +108,7 @@ def patroni(way: str, site: Site) -> None:
     def psql(host: str, query: str) -> str:
         return f"timeout 5 /usr/lib/postgresql/*/bin/psql -h {host} -U postgres -Atc '{query}'"
 
-    for host in site.hosts[:2]:
+    for host in site.patronis:
         site.install(
             host,
             certificates(site, "/etc/patroni") | patroni_files(site, host, way) | vip_manager_files(site, host, way),
@@ -117,7 +117,7 @@ def patroni(way: str, site: Site) -> None:
             [host],
             f"echo {site.lab.machines[site.client]} store.example >>/etc/hosts; systemctl enable --now patroni vip-manager",
         )
-        query = "create table if not exists orders as select 1 as id" if host == site.client else "table orders"
+        query = "create table if not exists orders as select 1 as id" if host == site.patronis[0] else "table orders"
         wait_for("PostgreSQL", partial(site.lab.on, host, psql(host, query)))
     site.probes["PostgreSQL"] = psql(VIRTUAL_IP, "update orders set id = id + 1") + " | grep 'UPDATE 1'"
 
@@ -153,6 +153,7 @@ CLIENTS: dict[str, tuple[int, Callable[[Site], None]]] = {
     "none": (12, lambda _: None),
     "writer": (10, lambda _: None),  # it starts anew for each event
     "patroni": (3, partial(patroni, "list")),
+    "patroni-apart": (2, partial(patroni, "list")),  # on hosts without a member
     "patroni-variables": (1, partial(patroni, "variables")),
     "patroni-alias": (1, partial(patroni, "alias")),
     "patroni-local": (1, partial(patroni, "local")),

@@ -851,7 +851,7 @@ def far_away(site: Site, hosts: list[str]) -> None:
 
 @fault(1, needs=lambda world: world.clients.startswith("patroni"), spreads=False, is_quiet=True, is_of_cluster=True)
 def vip_manager_stopped(site: Site, _: list[str]) -> None:
-    site.run(site.hosts[:2], f"systemctl stop vip-manager; ip address flush to {VIRTUAL_IP}")
+    site.run(site.patronis, f"systemctl stop vip-manager; ip address flush to {VIRTUAL_IP}")
 
 
 @fault(1, spreads=False, is_quiet=True, is_of_cluster=True)
@@ -879,11 +879,11 @@ def has_patroni(world: World) -> bool:
     is_of_cluster=True,
 )
 def gateway_off(site: Site, _: list[str]) -> None:
-    site.run(site.hosts[:2], "systemctl stop patroni")
+    site.run(site.patronis, "systemctl stop patroni")
     configure(site, site.hosts, {"enable-grpc-gateway": "false"})
     site.run(site.hosts, "start")
     wait_for("the members", site.try_writes)
-    site.run(site.hosts[:2], "systemctl start patroni; sleep 30")
+    site.run(site.patronis, "systemctl start patroni; sleep 30")
 
 
 @fault(
@@ -896,7 +896,7 @@ def gateway_off(site: Site, _: list[str]) -> None:
 def other_trigger_value(site: Site, _: list[str]) -> Act:
     def edit(script: str) -> None:
         site.run(
-            site.hosts[:2],
+            site.patronis,
             f"sed -i '/trigger-value/{script}' /etc/patroni/vip-manager.yml; systemctl restart vip-manager; sleep 3",
         )
 

@@ -43,6 +43,8 @@ class Site:
         self.learners = [self.add_machine(20)] if world.beside == "learner" else []
         self.admins = [self.add_machine(40)] if world.beside == "admin-host" else []
         self.client = self.hosts[0]
+        # where the kinds of `patroni` run
+        self.patronis = [*map(self.add_machine, (21, 22))] if world.clients == "patroni-apart" else self.hosts[:2]
         self.interface = "ens18" if "ens18" in world.traits else "eth0"
         self.scheme = "https" if world.has_tls or world.login == "auto" else "http"
         self.peer_scheme = "https" if world.signs_itself else "http" if world.login == "plain-peers" else self.scheme
