@@ -193,18 +193,20 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
 
 /// The faults that make it unsafe to take a host away, or show that one is not fully back.
 pub fn unready(clients: &Clients) -> Vec<Fault> {
-    let mut faults = super::faults(clients, &WantedClients::default());
-    faults.retain(|fault| match fault {
+    let is_behind = |host: &str| {
+        clients.patronis.iter().any(|it| it.host == host && !clients.leads(it) && !it.replicates)
+    };
+    let unready = |fault| match fault {
         Fault::Postgres { .. } | Fault::Idle(_) | Fault::Paused(_) | Fault::OldApi(_) | Fault::Unread(_) => {
-            true
+            Some(fault)
         }
         // A Patroni has only one fault, and this one comes before that of its replication.
-        Fault::Outdated(_) => {
-            clients.patronis.iter().any(|it| fault.is_about(it) && !clients.leads(it) && !it.replicates)
+        Fault::Outdated(host) if is_behind(&host) => {
+            Some(Fault::Postgres { host, why: "does not replicate".into() })
         }
-        _ => fault.severity() == Severity::Broken,
-    });
-    faults
+        _ => (fault.severity() == Severity::Broken).then_some(fault),
+    };
+    super::faults(clients, &WantedClients::default()).into_iter().filter_map(unready).collect()
 }
 
 /// Checks that the PostgreSQL clusters stay available while `hosts` reboot one by one.
