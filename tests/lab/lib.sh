@@ -53,6 +53,7 @@ upgrade_playbook() {
 YAML
 }
 is_upgraded() { on "$1" "dpkg-query -W $2" </dev/null | grep '+1$'; } # is_upgraded HOST PACKAGE
+longest_gap() { awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { printf "%.1f\n", most }'; } # of the times that begin lines
 in_lab() { "$quorate" lab exec -n "$lab" -- "$@"; }
 on() { local host=$1; shift; "$quorate" lab ssh -n "$lab" "$host" "$@"; }
 soon() { for _ in $(seq 60); do "$@" && return; sleep 1; done; return 1; } # soon COMMAND…: repeats it until it succeeds
