@@ -7,8 +7,8 @@
 # Variables of roles/etcd_backup make it also copy snapshots to another place, restore the newest one as a test, and report its
 # age to monitoring. etcd-timer.yml runs it regularly.
 #
-# The .json file beside each snapshot contains its cluster, member, revision, release and SHA-256. A snapshot contains every
-# secret in the store: encrypt it, or keep it where only you can read it.
+# The .json file beside each snapshot contains its cluster, member, revision, version and SHA-256. A snapshot contains every
+# secret in the database: encrypt it, or keep it where only you can read it.
 ---
 - name: etcd-backup
   hosts: etcd

@@ -1,6 +1,6 @@
 #!/usr/bin/env -S quorate play
 #
-#   ./etcd-check.yml                         report the state of the cluster: quorum and fault tolerance, releases, clocks, disks,
+#   ./etcd-check.yml                         report the state of the cluster: quorum and fault tolerance, versions, clocks, disks,
 #                                            round trips, space, alarms, certificates, clients. Changes nothing
 #   ./etcd-check.yml -e etcd_check_fail=true fail if anything is wrong
 ---

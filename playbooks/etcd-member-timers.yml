@@ -6,7 +6,7 @@
 # this one, and so do those that change keys, so that the backups have the latest. It comes before their last check, whose
 # advice a later change would outdate.
 #
-#   etcd_timers_may_fail   true after a restore or a recovery, since the second location may be lost, too: a failure is a warning
+#   etcd_timers_may_fail   true after a restore or a recovery, since the off-site location may be lost, too: a failure is a warning
 ---
 - name: etcd-member-timers
   hosts: etcd

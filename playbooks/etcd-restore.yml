@@ -19,7 +19,7 @@
   vars:
     # The path may be relative to the current folder or to the inventory's.
     etcd_restore_source: "{{ [etcd_snapshot, inventory_dir ~ '/' ~ etcd_snapshot] | select('exists') | first | default(etcd_snapshot) }}"
-    etcd_restore_file: "{{ etcd_file.src }}"    # after a download from the second location
+    etcd_restore_file: "{{ etcd_file.src }}"    # after a download from the off-site location
     # The new data, until it is moved into place. In check mode, the data of an earlier run is not really deleted.
     etcd_restore_staged: "{{ etcd_beside }}.{{ 'planned' if ansible_check_mode else 'restored' }}"
   tasks:
@@ -64,7 +64,7 @@
               fenced: "{{ etcd_fenced }}"
               token: "{{ etcd_restore_token | default('') }}"
               raise_revision: "{{ etcd_restore_bump == 'auto' }}"
-            # without etcd_version, members keep their release, since an older one might not be able to read the snapshot
+            # without etcd_version, members keep their version, since an older one might not be able to read the snapshot
             etcd_program_kept: "{{ etcd_version | string == '' }}"
       always:
         - name: Leave no manifest parked

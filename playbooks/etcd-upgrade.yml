@@ -1,15 +1,15 @@
 #!/usr/bin/env -S quorate play
 #
-#   ./etcd-upgrade.yml -e etcd_version=3.5                     upgrade by one minor release, from the hosts' package repositories
+#   ./etcd-upgrade.yml -e etcd_version=3.5                     upgrade by one minor version, from the hosts' package repositories
 #   ./etcd-upgrade.yml -e etcd_version=3.5 -e '{etcd_debs: [files/etcd-server.deb, files/etcd-client.deb]}'
 #                                                              the same, with package files on the controller
 #   ./etcd-upgrade.yml -e etcd_source=release -e etcd_version=3.5.33
 #                                                              the same, with an official release that the controller downloads
 #   ./etcd-upgrade.yml -e etcd_version=3.6 -e etcd_downgrade=true
-#                                                              downgrade by one minor release, which etcd supports from 3.6 on
+#                                                              downgrade by one minor version, which etcd supports from 3.6 on
 #
 # First, a snapshot is saved. Then followers are upgraded one by one, and the leader last; each has to catch up before the next
-# one restarts. Members of two releases can run together for hours. If the run is interrupted, the same command finishes it.
+# one restarts. Members of two versions can run together for hours. If the run is interrupted, the same command finishes it.
 ---
 - name: etcd-upgrade
   hosts: etcd
@@ -31,6 +31,6 @@
           request: upgrade
           hosts: "{{ etcd_here }}"
           downgrade: "{{ etcd_downgrade }}"
-        etcd_backup_before: 3600    # the snapshot is the only rollback to most releases
+        etcd_backup_before: 3600    # the snapshot is the only rollback to most versions
 
 - ansible.builtin.import_playbook: etcd-verify.yml

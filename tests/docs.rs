@@ -329,7 +329,12 @@ fn play_with(place: &str, key: &str, line: &str) -> Option<String> {
 
 #[test]
 fn keywords_are_accepted_only_where_documented() {
-    let text = std::fs::read_to_string(root().join("docs/reference/keywords.md")).unwrap();
+    let doc = |words: &[&str]| -> serde_json::Map<String, serde_json::Value> {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let output = command.args(["doc", "--json", "-t", "keyword"]).args(words).output().unwrap();
+        serde_json::from_slice(&output.stdout).unwrap()
+    };
+    let keywords = doc(&doc(&["--list"]).keys().map(String::as_str).collect::<Vec<_>>());
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir_all(dir.path().join("roles/empty/tasks")).unwrap();
     let run = |file: &str, text: &str, args: &[&str]| {
@@ -340,15 +345,12 @@ fn keywords_are_accepted_only_where_documented() {
         (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
     };
     let (mut good, mut wrong, mut places_of_wrong) = (String::new(), String::new(), Vec::new());
-    for row in text.lines().filter(|line| line.starts_with("| `")) {
-        let cells: Vec<&str> = row.split(" | ").collect();
-        let [key, places, _, _, example] = cells[..] else { panic!("five cells: {row}") };
-        let key = key.trim_start_matches("| ").trim_matches('`');
-        let example = example.trim_end_matches(" |").trim_matches('`').replace("\\|", "|");
+    for (key, page) in &keywords {
+        let (places, example) = (page["applies_to"].as_array().unwrap(), page["example"].as_str().unwrap());
         assert!(example.starts_with(&format!("{key}:")), "{key} is shown by `{example}`");
         for place in ["play", "role", "block", "task", "handler"] {
-            let play = play_with(place, key, &example).unwrap();
-            if places.split(", ").any(|known| known == place) {
+            let play = play_with(place, key, example).unwrap();
+            if places.iter().any(|known| known.as_str().unwrap().eq_ignore_ascii_case(place)) {
                 good.push_str(&play);
             } else if place != "role" && key != "block" {
                 // what a role does not know is a parameter of it, and a `block` makes a block of what was a task

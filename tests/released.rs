@@ -16,7 +16,7 @@ fn page(root: &Path, name: &str) -> String {
 }
 
 fn names_of_release(root: &Path) -> BTreeSet<String> {
-    let mut names = names_in_files(root, &["filters", "tests", "lookups"]);
+    let mut names = names_in_files(root, &["filters", "tests", "lookups", "keywords"]);
     for (module, line) in lines_with_headings(&page(root, "modules")) {
         names.insert(format!("module {module}"));
         if let Some(row) = line.strip_prefix("| `") {
@@ -36,7 +36,7 @@ fn names_of_today(root: &Path) -> BTreeSet<String> {
     let doc = |words: &[&str]| -> serde_json::Map<String, Value> {
         serde_json::from_str(&printed(&[&["doc", "--json"], words].concat())).unwrap()
     };
-    for kind in ["filter", "test", "lookup"] {
+    for kind in ["filter", "test", "lookup", "keyword"] {
         let listed = doc(&["--list", "--type", kind]);
         names.extend(
             listed.keys().map(|name| format!("{kind}s: {}", name.trim_start_matches("ansible.builtin."))),
@@ -86,7 +86,7 @@ fn options(command: &str, line: &str) -> Vec<String> {
 /// The names in the playbooks, in the roles, and in the tables that each release has, or these pages.
 fn names_in_files(root: &Path, pages: &[&str]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for name in [pages, &["keywords", "errors", "variables"]].concat() {
+    for name in [pages, &["errors", "variables"]].concat() {
         for line in page(root, name).lines() {
             let first = line.strip_prefix("| ").and_then(|row| row.split(" |").next()).unwrap_or_default();
             let is_code = first.len() == 5 && first.bytes().skip(1).all(|byte| byte.is_ascii_digit());

@@ -32,7 +32,7 @@ Change a cluster (that of inventory.yml, of -i INVENTORY, or for most commands o
   quorate drain HOST            take a host out of service
   quorate undrain HOST          bring it back
   quorate set NAME=VALUE        change a setting of imported members
-  quorate upgrade RELEASE       upgrade etcd
+  quorate upgrade VERSION       upgrade etcd
   quorate renew                 renew certificates
   quorate auth                  turn authentication on or off, as the inventory has it
   quorate client NAME           give an application its certificate and login
@@ -41,11 +41,11 @@ Change a cluster (that of inventory.yml, of -i INVENTORY, or for most commands o
 
 Keep the data:
   quorate backup                save a snapshot, now or regularly
-  quorate backups [CLUSTER…]    list the snapshots on this controller and in the second location
+  quorate backups [CLUSTER…]    list the snapshots on this controller and in the off-site location
   quorate undo PREFIX           bring back deleted or changed keys, and keep all other writes
   quorate restore FILE          replace all data by a snapshot
   quorate recover               rebuild a cluster that has lost its majority
-  quorate du [PREFIX]           show what fills the store: current values, history and free pages
+  quorate du [PREFIX]           show what fills the database: values, history and free pages
   quorate defrag                give the free pages back
   quorate etcdctl WORDS…        run etcdctl on a member's host, with its certificates
   quorate patronictl WORDS…     run patronictl beside a Patroni that works, with its file

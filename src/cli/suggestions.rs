@@ -12,7 +12,7 @@ const GUESSES: &[Guess] = &[
         ("quorate plan sync", "show what would change to match the inventory"),
         ("quorate sync", "make these changes: create clusters, and add, remove and restart members")]),
     (&["members", "member", "health", "healthy", "info", "list", "ls", "ps", "show", "top", "watch", "endpoint", "state"], &[
-        ("quorate status", "show members, releases, certificates, backups, and what to do next"),
+        ("quorate status", "show members, versions, certificates, backups, and what to do next"),
         ("quorate status --watch", "show the same, and keep it up to date")]),
     (&["diagnose", "debug", "test", "verify", "metrics", "perf", "slow", "latency", "bench", "benchmark"], &[
         ("quorate doctor HOST", "find out why a cluster is slow, full or down, and what will fail later"),
@@ -43,7 +43,7 @@ const GUESSES: &[Guess] = &[
     (&["purge", "clean", "wipe", "teardown", "uninstall", "reset"], &[
         ("quorate destroy", "show what the removal of the whole cluster deletes, and ask"),
         ("quorate remove HOST", "remove one member")]),
-    (&["downgrade"], &[("quorate upgrade RELEASE --downgrade", "go back one minor release, which etcd supports from 3.6 on")]),
+    (&["downgrade"], &[("quorate upgrade VERSION --downgrade", "go back one minor version, which etcd supports from 3.6 on")]),
     (&["rollback", "revert", "back"], &[
         ("quorate undo PREFIX", "bring back deleted or changed keys, and keep all other writes"),
         ("quorate history last", "show what the last run changed, including the lines of files"),
@@ -58,7 +58,7 @@ const GUESSES: &[Guess] = &[
         ("quorate play PLAYBOOK --report report.html", "run a playbook, and write its report")]),
     (&["load", "rewind"], &[("quorate restore FILE", "restore a snapshot; later writes are lost")]),
     (&["update", "version-up"], &[
-        ("quorate upgrade RELEASE", "upgrade etcd, one member at a time"),
+        ("quorate upgrade VERSION", "upgrade etcd, one member at a time"),
         ("quorate sync", "apply changed settings and members")]),
     (&["migrate"], &[("quorate move OLD NEW", "move a member to another host")]),
     (&["delete", "del", "rm", "evict", "leave"], &[("quorate remove HOST", "remove a member from the cluster")]),

@@ -14,14 +14,11 @@ use super::status;
 use clap::{Parser, Subcommand};
 use quorate_playbook::settings::Settings;
 use quorate_report::{ask, display};
-use quorate_vault::{Encryption, SecretSource, VaultError, VaultPassword, VaultSecrets, VaultWriter};
+use quorate_vault::{Encryption, PIECE, SecretSource, VaultError, VaultPassword, VaultSecrets, VaultWriter};
 use std::io::{IsTerminal as _, Read, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
-
-/// The bytes that are encrypted at once.
-const PIECE: usize = 64 << 10;
 
 /// Encrypt and decrypt files and strings in the format of Ansible Vault.
 #[derive(Debug, Parser)]

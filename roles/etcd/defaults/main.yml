@@ -42,13 +42,13 @@ etcd_purge_keep: 3          # number of purged data directories to keep on a hos
 
 # ── Source of the programs ──────────────────────────────────────────────────────────────────────────────────
 etcd_source: package        # package: from the hosts' repositories. release: official tarballs from etcd_release_url. file: the tarballs in etcd_files
-etcd_version: ""            # release for new members, such as 3.6.14. Only etcd-upgrade.yml changes the release of members that have data
+etcd_version: ""            # release for new members, such as 3.6.14. Only etcd-upgrade.yml changes the version of members that have data
 etcd_release_url: https://github.com/etcd-io/etcd/releases/download  # or a mirror, or a folder on the controller, that contains vX.Y.Z/
 etcd_files: []              # official tarballs on the controller, with their original names
 etcd_release_checksums: []  # SHA-256 of builds of your own that have the name of a tested release
 etcd_release_cache: "{{ lookup('ansible.builtin.env', 'XDG_CACHE_HOME') or lookup('ansible.builtin.env', 'HOME') ~ '/.cache' }}/quorate/etcd"  # folder on the controller for downloaded releases
 etcd_packages: "{{ ['etcd'] if etcd_by_dnf else ['etcd-server', 'etcd-client'] }}"  # names of the packages: the first for PGDG and Fedora, the second for Debian and Ubuntu
-etcd_debs: []               # package files on the controller, for hosts whose repositories do not have the cluster's release
+etcd_debs: []               # package files on the controller, for hosts whose repositories do not have the cluster's version
 
 # ── Paths and addresses ─────────────────────────────────────────────────────────────────────────────────────
 etcd_data: /data/etcd       # data directory; best on a separate disk, mounted here or at a parent folder
@@ -77,7 +77,7 @@ etcd_compaction_mode: periodic  # revision: etcd_compaction is the number of rev
 etcd_log_level: info            # debug, info, warn, error, panic or fatal
 etcd_log_outputs: []            # such as [stderr]; empty: the journal
 etcd_cipher_suites: []          # for TLS 1.2, such as [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]; empty: Go's defaults
-etcd_extra_config: {}           # other settings of etcd's configuration file, such as {snapshot-count: 50000}; checked against the member's release
+etcd_extra_config: {}           # other settings of etcd's configuration file, such as {snapshot-count: 50000}; checked against the member's version
 etcd_launch_timeout: 120        # s to wait for a member that makes no progress. If you set it, it limits the whole wait
 
 # ── Limits of the systemd unit (see systemd.exec and systemd.resource-control) ──────────────────────────────
@@ -96,7 +96,7 @@ etcd_sync_destroy: 1      # maximum number of members that one run may remove; 0
 etcd_sync_create: false   # true: create an empty cluster, even if snapshots of a cluster with this name exist, or it was seen on other hosts
 etcd_sync_rename: false   # true: running members may get other names
 etcd_sync_confirmed: false   # true: on a terminal, do not wait before a member is removed
-etcd_downgrade: false    # true: etcd_version may be one minor release older than the cluster's, which etcd supports from 3.6 on
+etcd_downgrade: false    # true: etcd_version may be one minor version older than the cluster's, which etcd supports from 3.6 on
 etcd_restore: ""            # name of the cluster, to confirm the restore
 etcd_restore_bare: false    # true: the snapshot is a copy of a member's member/snap/db, which has no hash
 etcd_restore_new_ca: false  # true: a project without a CA gets a new one, even if a vault has the old one
@@ -112,5 +112,5 @@ etcd_check_fsync: 0.010     # s that a write to the log may take on average; wit
 etcd_check_days: 30         # days that certificates must still be valid
 etcd_check_space: 80        # maximum use of the quota, in %
 etcd_check_free: 5          # minimum free space on the data's disk, in %; 2 GiB are always enough
-etcd_check_compare: 256     # MiB; the data of larger stores is not compared, since that slows the members down
+etcd_check_compare: 256     # MiB; the data of larger databases is not compared, since that slows the members down
 etcd_check_skew: 1          # s by which the clocks of a host and the controller may differ

@@ -194,7 +194,7 @@ argument_specs:
         type: list
         elements: path
         default: []
-        description: Package files on the controller (.deb or .rpm), for hosts whose repositories do not have the cluster's release.
+        description: Package files on the controller (.deb or .rpm), for hosts whose repositories do not have the cluster's version.
       etcd_data:
         type: path
         default: /data/etcd
@@ -250,7 +250,7 @@ argument_specs:
       etcd_extra_config:
         type: dict
         default: {}
-        description: Other settings of etcd's configuration file. Settings that the member's release does not have are refused.
+        description: Other settings of etcd's configuration file. Settings that the member's version does not have are refused.
       etcd_limit_nofile:
         type: int
         default: 65536
@@ -339,10 +339,10 @@ argument_specs:
       etcd_downgrade:
         type: bool
         default: false
-        description: Whether etcd_version may be one minor release older than the cluster's. etcd supports this from 3.6 on.
+        description: Whether etcd_version may be one minor version older than the cluster's. etcd supports this from 3.6 on.
       etcd_snapshot:
         type: str
-        description: Snapshot, a file on the controller or in the second location.
+        description: Snapshot, a file on the controller or in the off-site location.
       etcd_restore:
         type: str
         default: ""
@@ -398,7 +398,7 @@ argument_specs:
   health:
     short_description: Report the state of an etcd cluster
     description:
-      - Checks quorum, releases, clocks, disks, round trips, space, alarms, certificates and clients. Changes nothing.
+      - Checks quorum, versions, clocks, disks, round trips, space, alarms, certificates and clients. Changes nothing.
     options:
       etcd_check_fail:
         type: bool
@@ -423,7 +423,7 @@ argument_specs:
       etcd_check_compare:
         type: int
         default: 256
-        description: Maximum size of a store, in MiB, to compare the data of the members. Larger stores are not compared, since that slows the members down.
+        description: Maximum size of a database, in MiB, to compare the data of the members. Larger databases are not compared, since that slows the members down.
       etcd_check_skew:
         type: float
         default: 1

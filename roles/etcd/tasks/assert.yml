@@ -5,7 +5,7 @@
     fail_msg: "{{ etcd_refusal.inventory }}"
     quiet: true
 
-# For typos and wrong types in any release; tasks/settings.yml checks the settings of the member's release.
+# For typos and wrong types in any version; tasks/settings.yml checks the settings of the member's version.
 - name: Check the names and types in etcd_extra_config
   etcd_settings:
     settings: "{{ etcd_extra_config }}"

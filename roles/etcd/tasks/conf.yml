@@ -1,6 +1,6 @@
 - ansible.builtin.import_tasks: urls.yml
 
-- name: Check that the store fits into the quota
+- name: Check that the database fits into the quota
   ansible.builtin.assert:
     that: etcd_setup.configuration_refusal == ''
     fail_msg: "{{ etcd_setup.configuration_refusal }}. /etc/etcd/etcd.conf was not changed"

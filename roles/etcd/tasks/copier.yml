@@ -1,4 +1,4 @@
-# Installs the program with which a member's backup timer reaches the second location.
+# Installs the program with which a member's backup timer reaches the off-site location.
 - vars:
     etcd_copier: "{{ 'rclone' if etcd_backup_copy is match('s3://') else 'rsync' }}"
   block:

@@ -1,12 +1,12 @@
-# Only for a new cluster: a member that joins gets the release of the others.
-- name: Get the release of the new cluster
+# Only for a new cluster: a member that joins gets the version of the others.
+- name: Get the version of the new cluster
   etcd_release_facts:
     process: "{{ etcd_process }}"
     program: "{{ etcd_program }}"
   register: etcd_given
   when: etcd_new
 
-- name: Report the release of the new cluster
+- name: Report the version of the new cluster
   ansible.builtin.debug:
     msg: "{{ etcd_do.given }}"
   vars:

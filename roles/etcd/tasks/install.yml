@@ -40,7 +40,7 @@
       loop_control:
         loop_var: etcd_install_file
 
-    - name: Report how to change the release of the member
+    - name: Report how to change the version of the member
       ansible.builtin.debug:
         msg: "{{ etcd_do.install.note }}"
       vars:

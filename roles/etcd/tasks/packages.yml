@@ -1,4 +1,4 @@
-# Installs the requested release, or the newest in the repositories. A running member keeps its old release until it restarts.
+# Installs the requested version, or the newest in the repositories. A running member keeps its old version until it restarts.
 - name: Copy the packages
   ansible.builtin.copy:
     src: "{{ item }}"

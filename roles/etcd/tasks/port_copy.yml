@@ -1,12 +1,12 @@
 - ansible.builtin.import_tasks: port_issue.yml
 
-- name: Get the release of the member
+- name: Get the version of the member
   etcd_release_facts:
     process: "{{ etcd_process }}"
     program: "{{ etcd_program }}"
   register: etcd_port_release
 
-# The gateway is a client of its own member, and only later releases give it a separate certificate.
+# The gateway is a client of its own member, and only later versions give it a separate certificate.
 - name: Check that no client needs the JSON gateway of etcd 3.4
   ansible.builtin.assert:
     that: etcd_postgres == [] and (etcd_noted == '' or 'client-port.crt' in etcd_noted or not etcd_client_ready | default(true) | bool)

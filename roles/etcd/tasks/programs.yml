@@ -1,5 +1,5 @@
-# Installs the programs of an official release (etcd_source: release, or file), each release in a separate directory. A symlink selects
-# the release for the member's next start: it changes in one step, once all programs are copied. A running member keeps its old
+# Installs the programs of an official release (etcd_source: release, or file), each version in a separate directory. A symlink selects
+# the version for the member's next start: it changes in one step, once all programs are copied. A running member keeps its old
 # release until it restarts.
 #
 #   etcd_release   the release that fetch.yml has downloaded to the controller
@@ -59,7 +59,7 @@
 # Once the release is selected, a host that boots starts it.
 - when: etcd_tries_release | default(false) and not ansible_check_mode
   block:
-    - name: Try the release with a copy of the data
+    - name: Try the version with a copy of the data
       etcd_trial:
         process: "{{ etcd_process }}"
         data: "{{ etcd_data }}"
@@ -67,12 +67,12 @@
         reload: true
       register: etcd_trial
 
-    - name: Check that the release starts
+    - name: Check that the version starts
       ansible.builtin.assert:
         that: etcd_trial.refusal | default('') == ''
         fail_msg: >-
           {{ inventory_hostname }}: etcd {{ etcd_release.version }} does not start with the member's settings and a copy of its data: {{ etcd_trial.refusal | default('') }}.
-          The member keeps its release, also at its next start. Correct that, run `{{ lookup('quorate.command', 'sync') }}`, and then this command again
+          The member keeps its version, also at its next start. Correct that, run `{{ lookup('quorate.command', 'sync') }}`, and then this command again
         quiet: true
 
 - name: Select the release

@@ -43,8 +43,8 @@
       when: etcd_do.purge.stops == 'first'
 
     # It has no quorum now, so it is killed: an orderly stop would answer a waiting Patroni with an error, after which that
-    # shuts its primary down. etcd writes its store every 100 ms, and the snapshot gets the last writes from there.
-    - name: Let the leader write its store
+    # shuts its primary down. etcd writes its database every 100 ms, and the snapshot gets the last writes from there.
+    - name: Let the leader write its database
       ansible.builtin.wait_for:
         timeout: 1
       when: etcd_do.purge.stops == 'last' and not ansible_check_mode

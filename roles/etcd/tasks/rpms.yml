@@ -1,4 +1,4 @@
-# The same as packages.yml, for the Red Hat family. A running member keeps its old release until it restarts: packages are installed
+# The same as packages.yml, for the Red Hat family. A running member keeps its old version until it restarts: packages are installed
 # without their scripts, which would restart it. The tasks below do the rest of what these scripts do.
 - name: Copy the packages
   ansible.builtin.copy:
@@ -9,7 +9,7 @@
 
 - ansible.builtin.import_tasks: try_packages.yml
 
-# an interrupted upgrade may leave two releases of a package: the older one is removed
+# an interrupted upgrade may leave two versions of a package: the older one is removed
 - name: Finish an installation that was interrupted
   ansible.builtin.command:
     argv: "{{ ['sh', '-c', 'old=$(' ~ etcd_rpm_leftovers ~ '); [ -z \"$old\" ] || { rpm -e --noscripts --nodeps $old && echo changed; }', 'sh'] + etcd_packages }}"

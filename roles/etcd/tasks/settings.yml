@@ -7,7 +7,7 @@
         fail_msg: "{{ etcd_do.settings.refusal }}"
         quiet: true
 
-    - name: Check that the member's release supports etcd_extra_config
+    - name: Check that the member's version supports etcd_extra_config
       etcd_settings:
         settings: "{{ etcd_extra_config }}"
         command: "{{ etcd_do.settings.command }}"

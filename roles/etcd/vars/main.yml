@@ -217,6 +217,6 @@ etcd_machine: "{{ lookup('quorate.etcd', 'machine') }}"
 etcd_by_dnf: "{{ etcd_on_host.by_dnf }}"
 etcd_package_cache: "{{ etcd_on_host.package_cache }}"
 etcd_rpms: "{{ lookup('quorate.etcd', 'rpms') }}"
-# Finds what an interrupted upgrade has left: the older of two releases of the same package.
+# Finds what an interrupted upgrade has left: the older of two versions of the same package.
 etcd_rpm_leftovers: >-
   for name; do rpm -q --qf '%{INSTALLTIME} %{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}\n' "$name" | grep '^[0-9]' | sort -n | sed '$d; s/.* //'; done

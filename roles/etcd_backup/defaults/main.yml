@@ -1,6 +1,6 @@
 # What etcd-backup.yml does with a snapshot after it has saved it on the controller. For the folder, and the number of snapshots to
 # keep, see etcd_backup_dir and etcd_backup_keep (roles/etcd).
-etcd_backup_copy: ""        # second location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)
+etcd_backup_copy: ""        # off-site location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)
 etcd_backup_copy_keep: "{{ etcd_backup_keep }}"   # number of snapshots to keep there
 etcd_backup_copy_retention: "{{ etcd_backup_retention }}"   # hours, days and weeks whose last snapshot is kept there, too
 etcd_backup_copy_plain: false # true: copy plain snapshots, although they leave the controller, or earlier ones are encrypted

@@ -6,19 +6,19 @@ argument_specs:
       etcd_backup_copy:
         type: str
         default: ""
-        description: "Second location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)."
+        description: "Off-site location for snapshots: a folder on the controller, HOST:FOLDER (with rsync), or s3://BUCKET/FOLDER (with rclone)."
       etcd_backup_copy_keep:
         type: int
         default: "{{ etcd_backup_keep }}"
-        description: Number of snapshots to keep in the second location.
+        description: Number of snapshots to keep in the off-site location.
       etcd_backup_copy_retention:
         type: dict
         default: "{{ etcd_backup_retention }}"
-        description: Hours, days and weeks whose last snapshot is kept in the second location, too.
+        description: Hours, days and weeks whose last snapshot is kept in the off-site location, too.
       etcd_backup_copy_plain:
         type: bool
         default: false
-        description: Copy plain snapshots to the second location, although that is another machine, or earlier ones are encrypted.
+        description: Copy plain snapshots to the off-site location, although that is another machine, or earlier ones are encrypted.
       etcd_backup_accept:
         type: bool
         default: false

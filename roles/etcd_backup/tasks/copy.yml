@@ -1,4 +1,4 @@
-- name: Copy missing snapshots to the second location, and delete old ones there
+- name: Copy missing snapshots to the off-site location, and delete old ones there
   etcd_snapshot_sync:
     src: "{{ etcd_backup_dir }}"
     dest: "{{ etcd_backup_copy }}"

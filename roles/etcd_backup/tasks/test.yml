@@ -20,7 +20,7 @@
       register: etcd_backup_member
       delegate_to: "{{ etcd_backup_test_host }}"
 
-    # the member's own programs have its release, and may be outside of PATH or in an image
+    # the member's own programs have its version, and may be outside of PATH or in an image
     - name: Check the programs and the free space of {{ etcd_backup_test_host }}
       ansible.builtin.command:
         argv:

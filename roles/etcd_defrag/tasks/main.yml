@@ -28,7 +28,7 @@
     tasks_from: preflight/room
   vars:
     etcd_room: "{{ lookup('quorate.etcd', 'defrag_bytes') }}"
-    etcd_room_for: defragmenting the store
+    etcd_room_for: defragmenting the database
   when: etcd_runner.has_host and etcd_room | int > 0
 
 - when: inventory_hostname == etcd_speaker

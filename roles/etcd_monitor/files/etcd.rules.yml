@@ -78,9 +78,9 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: &space
-          summary: "the store of etcd member {{ $labels.ins }} uses {{ $value | humanizePercentage }} of its quota"
+          summary: "the database of etcd member {{ $labels.ins }} uses {{ $value | humanizePercentage }} of its quota"
           description: At 100 % the whole cluster refuses writes (alarm NOSPACE).
-          action: "quorate du shows what fills the store, and quorate defrag releases free pages. If that is not enough, increase etcd_quota, then run: quorate sync. To clear the alarm: quorate defrag --clear-alarm"
+          action: "quorate du shows what fills the database, and quorate defrag releases free pages. If that is not enough, increase etcd_quota, then run: quorate sync. To clear the alarm: quorate defrag --clear-alarm"
       - alert: EtcdQuotaUsed
         expr: etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"} > 0.95
         for: 1m
@@ -93,7 +93,7 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: "less than half of the store of etcd member {{ $labels.ins }} is in use"
+          summary: "less than half of the database of etcd member {{ $labels.ins }} is in use"
           description: The file keeps its size until it is defragmented.
           action: "quorate defrag"
       - alert: EtcdReleasesDiffer
@@ -101,9 +101,9 @@ groups:
         for: 1d
         labels: { severity: warning }
         annotations:
-          summary: "members of etcd cluster {{ $labels.cls }} have had different releases for a day"
-          description: An upgrade was not finished. New features stay off until all members have the new release.
-          action: "quorate upgrade RELEASE continues where it stopped"
+          summary: "members of etcd cluster {{ $labels.cls }} have had different versions for a day"
+          description: An upgrade was not finished. New features stay off until all members have the new version.
+          action: "quorate upgrade VERSION continues where it stopped"
       - alert: EtcdFilesNearlyUsed
         expr: process_open_fds{job="etcd"} / process_max_fds{job="etcd"} > 0.8
         for: 10m

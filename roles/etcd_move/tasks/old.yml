@@ -35,4 +35,4 @@
         - name: Report that {{ etcd_turn }} answers only at its new URL
           ansible.builtin.debug:
             msg: >-
-              WARNING: {{ etcd_turn }} no longer answers clients at {{ etcd_move_old.endpoint }}: this release cannot always listen with and without TLS on the same port. Other members still answer at their old URLs
+              WARNING: {{ etcd_turn }} no longer answers clients at {{ etcd_move_old.endpoint }}: this version cannot always listen with and without TLS on the same port. Other members still answer at their old URLs

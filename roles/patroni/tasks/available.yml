@@ -1,4 +1,4 @@
-# In release 8 of the Red Hat family, the system's module for PostgreSQL hides the packages of PGDG.
+# In version 8 of the Red Hat family, the system's module for PostgreSQL hides the packages of PGDG.
 - when: pg_by_dnf and ansible_facts.distribution_major_version | default('') == '8'
   block:
     - name: Look for PostgreSQL and its module

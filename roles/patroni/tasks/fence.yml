@@ -1,6 +1,6 @@
 # A Patroni before 3.0.3 loses confirmed rows even with synchronous replication, and one before 4.1.1 steps down if its login has expired.
 # So its unit starts it through files/patroni. follow.yml restarts one that runs without it, and has one of these faults.
-- name: Read Patroni's release and its interpreter
+- name: Read Patroni's version and its interpreter
   ansible.builtin.command:
     argv: [sh, -c, '[ ! -e "$1" ] || { "$1" --version && head -n 1 "$1"; }', sh, /usr/bin/patroni]
   register: pg_program

@@ -7,7 +7,7 @@
       - -c
       - |
         systemctl -q is-active patroni || { echo stopped; exit; }
-        # before release 247, systemd prints only seconds; a program is started or reloaded right after its file is written
+        # before version 247, systemd prints only seconds; a program is started or reloaded right after its file is written
         moment() {
           systemctl show --timestamp=us+utc -p "$1" --value patroni 2>/dev/null ||
             TZ=UTC systemctl show -p "$1" --value patroni | sed 's/ UTC$/.999999 UTC/'

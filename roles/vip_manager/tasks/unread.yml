@@ -6,7 +6,7 @@
       - -c
       - |
         systemctl -q is-active vip-manager || { echo stopped; exit; }
-        # before release 247, systemd prints only seconds; a program is started or reloaded right after its file is written
+        # before version 247, systemd prints only seconds; a program is started or reloaded right after its file is written
         moment() {
           systemctl show --timestamp=us+utc -p "$1" --value vip-manager 2>/dev/null ||
             TZ=UTC systemctl show -p "$1" --value vip-manager | sed 's/ UTC$/.999999 UTC/'

@@ -27,10 +27,12 @@ impl Keyword {
         PLACES.into_iter().filter(|(letter, _)| places.contains(*letter)).map(|(_, place)| place)
     }
 
-    /// The data that `ansible-doc -t keyword` prints for it.
+    /// The data that `ansible-doc -t keyword` prints for it, and the example.
     pub(super) fn page(&self) -> Value {
         let places: Value = self.places().map(Value::from).collect();
-        Value::dict(dict! { "applies_to" => places, "description" => self.text, "type" => self.kind })
+        Value::dict(dict! {
+            "applies_to" => places, "description" => self.text, "example" => self.example, "type" => self.kind,
+        })
     }
 }
 

@@ -3,9 +3,9 @@
 //! **Invariant:** the files in the repository are up to date. The test below checks this (`QUORATE_RECORD=self` writes
 //! them).
 
-use super::{Param, attributes, examples, keywords, literal, modules, public_params, summaries};
+use super::{keywords, modules, summaries};
 use clap::Arg;
-use quorate_value::JsonStyle;
+use quorate_planner::risk;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -13,7 +13,6 @@ use std::fmt::Write as _;
 pub(in crate::cli) fn pages() -> Vec<(&'static str, String)> {
     let mut pages = vec![
         ("modules.md", modules_page()),
-        ("keywords.md", keywords_page()),
         ("ansible-core.md", releases_page()),
         ("errors.md", errors_page()),
         ("commands.md", commands_page()),
@@ -28,11 +27,11 @@ fn cell(text: &str) -> String {
     text.replace('|', "\\|").replace('\n', " ").replace('<', "&lt;")
 }
 
-/// The names of all that is built in, and the modules for etcd in full.
+/// The names of all that is built in, and what the modules for etcd do.
 fn modules_page() -> String {
     let all = modules();
     let mut out = format!(
-        "# Modules and plug-ins\n{NOTE}\nThese are built in, and need no Python. They behave as in ansible-core 2.19, or as in the collection that is part of their name.\n`quorate doc NAME` describes a module, and `quorate doc -t KIND NAME` a plug-in.\n\n| kind | names |\n|---|---|\n"
+        "# Modules, plug-ins and keywords\n{NOTE}\nThese are built in, and need no Python. They behave as in ansible-core 2.19, or as in the collection that is part of their name.\n`quorate doc NAME` describes a module with its parameters and an example, and `quorate doc -t KIND NAME` a plug-in or a keyword.\n\n| kind | names |\n|---|---|\n"
     );
     let mut line = |kind: &str, names: Vec<&str>| {
         let _ = writeln!(out, "| {kind} | `{}` |", names.join("`, `"));
@@ -49,65 +48,11 @@ fn modules_page() -> String {
         line(plugins[0].0, plugins.iter().map(|(_, name, _)| *name).collect());
     }
 
+    line("keyword", keywords::all().map(|keyword| keyword.name).collect());
+
+    out.push_str("\n## Modules for etcd\n\n| module | |\n|---|---|\n");
     for spec in all.into_iter().filter(|spec| spec.name.starts_with("etcd_")) {
-        let _ = write!(out, "\n## {}.{}\n\n{}\n\n", spec.collection, spec.name, spec.summary);
-        if !spec.aliases.is_empty() {
-            let _ = writeln!(out, "Also called: {}.\n", spec.aliases.join(", "));
-        }
-        let [(_, check), (_, diff)] = attributes(spec);
-        let _ = writeln!(out, "Check mode: {check}. Diff mode: {diff}.");
-        let mut params: Vec<&Param> = public_params(spec).collect();
-        params.sort_by_key(|param| (!param.required, param.name));
-        if !params.is_empty() {
-            out.push_str("\n| parameter | type | default | |\n|---|---|---|---|\n");
-            for param in params {
-                row(&mut out, param, "");
-            }
-        }
-        if let Some(example) = examples::task(spec.name) {
-            let _ = write!(out, "\n```yaml\n{}\n```\n", example.trim_end());
-        }
-    }
-    out
-}
-
-fn row(out: &mut String, param: &Param, within: &str) {
-    let name = format!("{within}{}", param.name);
-    let also =
-        if param.aliases.is_empty() { String::new() } else { format!(" ({})", param.aliases.join(", ")) };
-    let kind = match param.elements {
-        Some(elements) => format!("{} of {}", param.kind.name(), elements.name()),
-        None => param.kind.name().to_owned(),
-    };
-    let default = match literal(&param.default) {
-        _ if param.required => "required".to_owned(),
-        Some(value) => format!("`{}`", cell(&JsonStyle::default().write(&value))),
-        None => String::new(),
-    };
-    let mut text = cell(param.doc);
-    if !param.choices.is_empty() {
-        let _ = write!(text, " One of: {}.", cell(&param.choices.join(", ")));
-    }
-    let _ = writeln!(out, "| `{name}`{also} | {kind} | {default} | {text} |");
-    for inner in param.options {
-        row(out, inner, &format!("{name}."));
-    }
-}
-
-fn keywords_page() -> String {
-    let mut out = format!(
-        "# Keywords\n{NOTE}\nKeywords of plays, roles (in the `roles` of a play), blocks, tasks and handlers. They behave as in ansible-core 2.19.\n`with_*` loops (`with_items`, `with_dict` and others, one for each lookup) can be used instead of `loop`.\n\n| keyword | in | type | | example |\n|---|---|---|---|---|\n"
-    );
-    for keyword in keywords::all() {
-        let places = keyword.places().map(str::to_lowercase).collect::<Vec<_>>().join(", ");
-        let _ = writeln!(
-            out,
-            "| `{}` | {places} | {} | {} | {} |",
-            keyword.name,
-            keyword.kind,
-            cell(keyword.text),
-            code(keyword.example)
-        );
+        let _ = writeln!(out, "| `{}` | {} |", spec.name, cell(spec.summary));
     }
     out
 }
@@ -120,11 +65,6 @@ fn releases_page() -> String {
         let _ = write!(table, "\n| {} | {} | {} |", row.releases(), cell(row.there), cell(row.usually));
     }
     include_str!("releases.txt").replace("NOTE\n", NOTE).replace("TABLE", &table)
-}
-
-/// Code in a cell of a table. `|` is escaped, because it would end the cell.
-fn code(text: &str) -> String {
-    format!("`{}`", text.replace('|', "\\|"))
 }
 
 fn errors_page() -> String {
@@ -183,13 +123,13 @@ fn commands_page() -> String {
     // of two helps for one name, the more frequent one stays
     let shared: BTreeMap<String, (String, &Arg)> =
         often.into_iter().map(|((long, help), (_, option))| (long, (help, option))).collect();
-    let shared_name = |option: &Arg| {
-        let (long, help) = described(option)?;
-        (shared.get(&long)?.0 == help).then_some(long)
+    let is_shared = |option: &Arg| {
+        described(option)
+            .is_some_and(|(long, help)| shared.get(&long).is_some_and(|(usual, _)| *usual == help))
     };
 
     let mut out = format!(
-        "# Commands\n{NOTE}\n```text\n{}\n```\n\n## Shared options\n\n| option | |\n|---|---|\n",
+        "# Commands\n{NOTE}\n```text\n{}\n```\n\n## Shared options\n\nSeveral commands take these. `quorate help COMMAND` lists those of one command.\n\n| option | |\n|---|---|\n",
         crate::cli::help::HELP
     );
     for (long, (help, option)) in &shared {
@@ -198,17 +138,36 @@ fn commands_page() -> String {
         let value = value.map_or_default(|names| format!(" {}", names[0]));
         let _ = writeln!(out, "| `{short}{long}{value}` | {} |", cell(help));
     }
+    out.push_str(
+        "\nAn operation is a command that runs a playbook, which its section names. It takes all options of `quorate play`, and exits with 6 if it \
+         was refused.\n\n| risk for `--allow` | |\n|---|---|\n",
+    );
+    for risk in risk::ALL {
+        let _ = writeln!(out, "| `{}` | {} |", risk.name, risk.meaning);
+    }
     for (name, command) in &all {
-        let names: Vec<String> = command.get_arguments().filter_map(shared_name).collect();
         let mut own = command.clone().disable_help_flag(true);
-        own = own.mut_args(|option| if shared_name(&option).is_some() { option.hide(true) } else { option });
+        own = own.mut_args(|option| if is_shared(&option) { option.hide(true) } else { option });
         let help = own.render_long_help().to_string();
-        let _ = write!(out, "\n## quorate {name}\n\n```text\n{}\n```\n", help.trim_end());
-        if !names.is_empty() {
-            let _ = writeln!(out, "\n[Shared options](#shared-options): `{}`.", names.join(" "));
-        }
+        let paragraphs: Vec<String> = help.trim_end().split("\n\n").filter_map(shortened).collect();
+        let _ = write!(out, "\n## quorate {name}\n\n```text\n{}\n```\n", paragraphs.join("\n\n"));
     }
     out
+}
+
+/// A paragraph of an operation's help, without what the top of the page says for all of them.
+fn shortened(paragraph: &str) -> Option<String> {
+    if let Some(rows) = paragraph.strip_prefix("Risks for --allow:\n") {
+        let names: Vec<&str> = rows.lines().filter_map(|row| row.split_whitespace().next()).collect();
+        return Some(format!("Risks for --allow: {}", names.join(", ")));
+    }
+    if let Some(rest) = paragraph.strip_prefix("The command runs the playbook ") {
+        return Some(format!("Playbook: {}", rest.split(',').next()?));
+    }
+    match paragraph.strip_prefix("Exit status 6: the operation was refused.") {
+        Some(rest) => (!rest.is_empty()).then(|| format!("Exit status{}", rest.replace('\n', " "))),
+        None => Some(paragraph.to_owned()),
+    }
 }
 
 #[cfg(test)]

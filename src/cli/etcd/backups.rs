@@ -1,4 +1,4 @@
-//! `quorate backups`: lists the snapshots of each cluster, on the controller and in the second location.
+//! `quorate backups`: lists the snapshots of each cluster, on the controller and in the off-site location.
 //!
 //! In: an inventory, for the names of the clusters, their `etcd_backup_dir` and their `etcd_backup_copy`. Out: a table
 //! for each cluster, or JSON. It connects only to the hosts that have a backup timer.
@@ -17,7 +17,7 @@ use quorate_store::catalogue::{Entry, Origin};
 use quorate_system::shlex::quote;
 use serde::Serialize;
 
-/// List the backups of etcd clusters on this controller and in the second location.
+/// List the backups of etcd clusters on this controller and in the off-site location.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate backups",
@@ -28,7 +28,7 @@ struct Args {
     /// Show only these clusters
     #[arg(value_name = "CLUSTER")]
     clusters: Vec<String>,
-    /// Do not connect to the second location
+    /// Do not connect to the off-site location
     #[arg(long)]
     local: bool,
     /// After the loss of a controller: write the keys and passwords that the project lacks, from the newest encrypted backup
@@ -63,10 +63,10 @@ struct Cluster {
     cluster: String,
     folder: String,
     backups: Vec<Backup>,
-    /// The snapshots that only the second location or a member has.
+    /// The snapshots that only the off-site location or a member has.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     copies: Vec<Backup>,
-    /// The second location and the reason, if it cannot be listed.
+    /// The off-site location and the reason, if it cannot be listed.
     #[serde(skip_serializing_if = "Option::is_none")]
     unlisted: Option<String>,
     /// The one to restore.
@@ -83,7 +83,7 @@ struct Backup {
     /// Age in seconds.
     age: u64,
     bytes: u64,
-    /// The etcd release that wrote the snapshot, if it is known.
+    /// The etcd version that wrote the snapshot, if it is known.
     version: Option<String>,
     revision: Option<i64>,
     encrypted: bool,
@@ -95,7 +95,7 @@ struct Backup {
     /// Whether it has other data than the cluster had before.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     stray: bool,
-    /// Whether the second location has it intact, if that is known.
+    /// Whether the off-site location has it intact, if that is known.
     copied: Option<bool>,
     /// Whether it is on the host of the member that has saved it.
     on_member: bool,
@@ -201,7 +201,7 @@ fn text(cluster: &Cluster) -> String {
     if backups.is_empty() && copies.is_empty() {
         return format!("{name}: no backup in {folder}\n  to save one: quorate backup{options}");
     }
-    let more = [(false, "in the second location"), (true, "on the members")]
+    let more = [(false, "in the off-site location"), (true, "on the members")]
         .map(|(on_member, place)| match copies.iter().filter(|copy| copy.on_member == on_member).count() {
             0 => String::new(),
             count => format!(", {count} more {place}"),
@@ -214,7 +214,7 @@ fn text(cluster: &Cluster) -> String {
         let [age, size, release, revision, file] = cells;
         format!("  {age:<8}  {size:>9}  {release:<8}  {revision:>width$}  {file}")
     };
-    lines.push(row(["age", "size", "release", "revision", "file"]));
+    lines.push(row(["age", "size", "version", "revision", "file"]));
     for backup in backups.iter().chain(copies) {
         let version = backup.version.as_deref().unwrap_or("-");
         lines.push(row([

@@ -12,12 +12,12 @@ use quorate_store::usage::{self, Amount, Usage};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
-/// Show what fills the store: current values, history and free pages, by prefix. It prints no values.
+/// Show what fills the database: current values, history and free pages, by prefix. It prints no values.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate du",
     disable_version_flag = true,
-    after_help = "The command reads a snapshot of one follower, which needs as much room in TMPDIR (default: /var/tmp) as the store has.\n\nExamples:\n  quorate du\n  quorate du /registry/ --depth 1\n  quorate du --from files/backup/etcd/etcd-20261121T134501Z.db.gz --json"
+    after_help = "The command reads a snapshot of one follower, which needs as much room in TMPDIR (default: /var/tmp) as the database has.\n\nExamples:\n  quorate du\n  quorate du /registry/ --depth 1\n  quorate du --from files/backup/etcd/etcd-20261121T134501Z.db.gz --json"
 )]
 struct Args {
     /// Only keys that begin with this

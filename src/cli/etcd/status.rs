@@ -40,7 +40,7 @@ const HOSTS_INTERVAL: Duration = Duration::from_mins(1);
 /// The maximum time to wait for the facts of a host.
 const HOST_TIMEOUT: Duration = Patience::REPORT.host;
 
-/// Show the state of each etcd cluster: members, releases, alarms, certificates, backups, clients and next steps.
+/// Show the state of each etcd cluster: members, versions, alarms, certificates, backups, clients and next steps.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate status",
@@ -85,7 +85,7 @@ struct Watched {
     seen: Option<Observation>,
     /// What the planner has got.
     known: (Facts, Inventory),
-    /// The bytes that the values of a full store need, as the first look has found them.
+    /// The bytes that the values of a full database need, as the first look has found them.
     values: Option<u64>,
     /// The planner's findings.
     problems: Vec<Finding>,

@@ -1,5 +1,5 @@
 //! What `quorate du`, `undo`, `backups` and `restore` share: the snapshots of a cluster, from its members, from files,
-//! and from the second location.
+//! and from the off-site location.
 
 use super::clusters::{self, ConfiguredCluster};
 use crate::cli::common::{self, CommonArgs, Project};

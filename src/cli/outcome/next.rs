@@ -6,7 +6,7 @@
 use indexmap::{IndexMap, IndexSet};
 use serde_json::{Value, json};
 
-const PLACEHOLDERS: [&str; 8] = ["HOST", "FILE", "SNAPSHOT", "PREFIX", "NAME", "RELEASE", "OLD", "ID"];
+const PLACEHOLDERS: [&str; 8] = ["HOST", "FILE", "SNAPSHOT", "PREFIX", "NAME", "VERSION", "OLD", "ID"];
 
 /// Those of the `commands` that the messages have, in the order of the messages.
 pub(super) fn find<'a>(

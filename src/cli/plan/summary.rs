@@ -243,7 +243,7 @@ impl ClusterSummary {
         let others = Some(self.other_changes.join("; ")).filter(|all| !all.is_empty());
         let others = others.map_or_default(|all| format!("  also      {all}\n"));
         format!(
-            "cluster {}\n  release   {release}\n  members   {}\n  restarts  {}\n  clients   {}\n{others}  lost      {lost}\n",
+            "cluster {}\n  version   {release}\n  members   {}\n  restarts  {}\n  clients   {}\n{others}  lost      {lost}\n",
             self.cluster,
             self.members(),
             self.restarts(no_restart),

@@ -86,7 +86,7 @@ pub(super) fn end(project: &Project, run: &EtcdRun, recap: &mut Recap, code: u8,
     code
 }
 
-/// Where a later job finds the snapshots of this one: in the second location, if they were copied there.
+/// Where a later job finds the snapshots of this one: in the off-site location, if they were copied there.
 fn for_later_jobs(
     run: &EtcdRun,
     recap: &Recap,

@@ -233,7 +233,7 @@ def backup_beside_a_damaged_member(site: Site, operator: Operator) -> None:
 
 @operation(1, needs=REINSTALLED)
 def restore_after_a_total_loss(site: Site, operator: Operator) -> None:
-    """Only the inventory, the passphrase and the second location are left. The client still has its old certificate."""
+    """Only the inventory, the passphrase and the off-site location are left. The client still has its old certificate."""
 
     def advised(word: str) -> str:
         return re.findall(rf"(?m)^ *quorate (.*{word}.*)", operator.printed)[0]

@@ -89,7 +89,7 @@ def upgrade_and_add(site: Site, operator: Operator) -> None:
     operator.again(words)
     operator.refuses("etcd-upgrade.yml -e etcd_version=3.4", "cannot be downgraded to 3.4.*quorate backups")
     before, new = must(site.ask("member list")), list_spare(site)
-    operator.fails(f"etcd-add.yml -l {new}", "etcd accepts no member with an older release")
+    operator.fails(f"etcd-add.yml -l {new}", "etcd accepts no member with an older version")
     expect(site.ask("member list").stdout == before, "the members have changed")
     operator.request(with_packages(f"etcd-add.yml -l {new}"))
     site.hosts.append(new)

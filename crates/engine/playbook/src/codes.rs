@@ -145,7 +145,7 @@ pub const CODES: &[Code] = &[
     ("G0117", "It cannot be determined whether etcd runs on this host.", "Make the host reachable, or make sure that it is switched off for good."),
     ("G0118", "The step is for a member that is not in the cluster.", "Check etcd_seq, addresses and `etcdctl member list`."),
     ("G0119", "With fewer members, the cluster tolerates fewer failures.", "To remove the member anyway: --allow shrink, or the variable etcd_allow_shrink=true"),
-    ("G0120", "On this release of etcd, changing the addresses of a learner makes it a voter.", "Promote it first, or remove it and add it again."),
+    ("G0120", "On this version of etcd, changing the addresses of a learner makes it a voter.", "Promote it first, or remove it and add it again."),
     ("G0121", "One command stops several members of a cluster.", "Stop one pod at a time, or use `quorate restart`."),
     ("G0122", "A member would start under its old identity, but without its data.", "Replace the member: quorate replace HOST"),
     ("G0123", "A member would not start again, as a trial has shown, or it would start with a setting that harms its cluster: `force-new-cluster`, a quota below the size of its store, or an expired certificate.", "Correct the setting in the file that the message names."),

@@ -8,7 +8,7 @@ use crate::VaultError;
 const MAGIC: &str = "$ANSIBLE_VAULT";
 pub(crate) const COLUMNS: usize = 80;
 /// The most bytes that are converted at once.
-pub(crate) const PIECE: usize = 64 << 10;
+pub const PIECE: usize = 64 << 10;
 
 /// The id of vaults whose header has none.
 pub(crate) const DEFAULT_ID: &str = "default";

@@ -15,7 +15,7 @@ mod error;
 mod secret;
 mod stream;
 
-pub use envelope::{VaultId, is_vault, vault_id};
+pub use envelope::{PIECE, VaultId, is_vault, vault_id};
 pub use error::VaultError;
 pub use secret::{SecretSource, VaultPassword, VaultSecrets, read_password_file};
 pub use stream::{Encryption, VaultReader, VaultWriter};

@@ -1,4 +1,4 @@
-//! What is known about the snapshots with a cluster's name, on the controller, in the second location, and on the
+//! What is known about the snapshots with a cluster's name, on the controller, in the off-site location, and on the
 //! members.
 //!
 //! In: the files with their [`Facts`], and the cluster as its inventory describes it. Out: whose each snapshot is, which
@@ -78,7 +78,7 @@ pub struct Entry {
     pub bytes: u64,
     /// The facts beside it; empty if there are none.
     pub facts: Facts,
-    /// Whether it is in the second location or on a member.
+    /// Whether it is in the off-site location or on a member.
     pub is_copy: bool,
     /// `HOST:FOLDER`, if it is on a member.
     pub on_member: Option<String>,
@@ -124,7 +124,7 @@ impl Entry {
     }
 }
 
-/// The content of the second location, or of a member's folder.
+/// The content of the off-site location, or of a member's folder.
 #[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
 pub struct Listing {
     /// The names and sizes of all files.
@@ -276,7 +276,7 @@ impl Catalogue {
         self.entries.iter().filter(|it| !it.is_copy)
     }
 
-    /// The snapshots in the second location.
+    /// The snapshots in the off-site location.
     pub fn copies(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter().filter(|it| it.is_copy && it.on_member.is_none())
     }

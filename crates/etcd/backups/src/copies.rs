@@ -1,4 +1,4 @@
-//! Keeps the second location up to date, and finds out when it is not.
+//! Keeps the off-site location up to date, and finds out when it is not.
 //!
 //! **Invariants:** old copies are deleted only after the new ones have arrived, and never because the controller lacks
 //! them. A file there is replaced only by its intact original. No plain snapshot follows encrypted ones unasked.
@@ -28,7 +28,7 @@ fn refusal_of_plain(to: &Location, all: &Catalogue) -> Option<io::Error> {
     )))
 }
 
-/// Which snapshots the second location gets.
+/// Which snapshots the off-site location gets.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Policy {
     /// Which ones it keeps.
@@ -210,9 +210,9 @@ pub enum Trouble {
     CopyMissing { name: String, to: String },
     #[error("the newest snapshot in {place} is {flaw}: {name}")]
     Flawed { place: String, name: String, flaw: Flaw },
-    #[error("the second location {0} has no copy of a recent snapshot")]
+    #[error("the off-site location {0} has no copy of a recent snapshot")]
     Behind(String),
-    #[error("cannot determine whether the second location {to} has a copy: {why}")]
+    #[error("cannot determine whether the off-site location {to} has a copy: {why}")]
     Unlisted { to: String, why: String },
     #[error(transparent)]
     Timer(TimerFault),
@@ -224,7 +224,7 @@ impl Trouble {
         !matches!(self, Self::Behind(_) | Self::Unlisted { .. } | Self::Timer(TimerFault::OldFiles(_)))
     }
 
-    /// The most important one. `second` is the inventory's second location, and why it could not be listed.
+    /// The most important one. `second` is the inventory's off-site location, and why it could not be listed.
     pub fn of(all: &Catalogue, second: Option<(&str, Option<&str>)>) -> Option<Self> {
         let flawed = |is_copy: bool, place: &str| {
             let counts = |it: &&Entry| {

@@ -160,7 +160,7 @@ impl Source {
 /// The end of the name of an archive that claims to have a seal.
 pub const SEALED: &str = ".sealed.keys.age";
 
-/// The outcome of a copy to a second location.
+/// The outcome of a copy to an off-site location.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CopyAttempt {
     /// The location.

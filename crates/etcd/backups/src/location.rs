@@ -1,4 +1,4 @@
-//! The second location of snapshots: a folder, another host (with rsync), or S3-compatible storage (with rclone).
+//! The off-site location of snapshots: a folder, another host (with rsync), or S3-compatible storage (with rclone).
 //!
 //! **Invariant:** a snapshot has its name there only once it is complete.
 //!

@@ -1,7 +1,7 @@
 //! The backup timer of a member: the job that the controller gives it, and what its state means.
 //!
 //! Time is divided into periods since 1970. The members take their turns one after another in each period, and one that
-//! finds the period's snapshot in the second location saves none. So they need no quorum, and write no key.
+//! finds the period's snapshot in the off-site location saves none. So they need no quorum, and write no key.
 //!
 //! Not here: the units and the run of a job (`etcd_timer` in the helper).
 
@@ -35,7 +35,7 @@ pub struct Policy {
     pub folder: String,
     /// Which ones stay there while they are not copied.
     pub retention: Retention,
-    /// The second location.
+    /// The off-site location.
     pub copy: Option<String>,
     /// Which ones stay there.
     pub copy_retention: Retention,
@@ -162,7 +162,7 @@ pub enum TimerFault {
     #[error("the backup timer on {0} differs from the inventory")]
     Differs(String),
     #[error(
-        "the copy of the newest snapshot, {0}, is missing or truncated in the second location. If that is a folder, check \
+        "the copy of the newest snapshot, {0}, is missing or truncated in the off-site location. If that is a folder, check \
          first that the members and the controller have the same share mounted there"
     )]
     NotCopied(String),
@@ -174,7 +174,7 @@ pub enum TimerFault {
 
 impl TimerFault {
     /// The worst one. `keys` is the name of the archive with the project's present keys. `is_listed` is false if there
-    /// is a second location whose content is unknown.
+    /// is an off-site location whose content is unknown.
     pub fn of(timers: &[HostTimer], keys: Option<&str>, all: &Catalogue, is_listed: bool) -> Option<Self> {
         let newest: Option<&Entry> = all.entries.iter().find(|entry| entry.is_copy && entry.is_usable());
         let is_settled =

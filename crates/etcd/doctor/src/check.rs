@@ -200,7 +200,7 @@ impl Measured {
         let leader = members.iter().find(|it| Some(it.id) == cluster.leader).map_or("none", |it| &it.name);
         lines.extend(
             (!releases.is_empty())
-                .then(|| format!("leader {leader}, release {}", Vec::from_iter(releases).join(" and "))),
+                .then(|| format!("leader {leader}, version {}", Vec::from_iter(releases).join(" and "))),
         );
         lines.extend(why.iter().filter(|_| known.answering().next().is_none()).cloned());
         lines.extend(alarms.iter().map(|alarm| format!("ALARM {alarm}")));

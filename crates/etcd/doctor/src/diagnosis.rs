@@ -169,7 +169,7 @@ impl Diagnosis {
     pub(crate) fn table(&self) -> Vec<[String; 8]> {
         let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let p99 = |it: Option<Percentiles>| dash(it.map(|it| crate::units::ms(it.p99)));
-        let head = ["host", "state", "runs as", "release", "store", "fsync p99", "commit p99", "round trip"];
+        let head = ["host", "state", "runs as", "version", "size", "fsync p99", "commit p99", "round trip"];
         let rows = self.members.iter().map(|it| {
             [
                 it.host.clone(),

@@ -72,7 +72,7 @@ pub(crate) fn all(cluster: &Cluster) -> Vec<Gap> {
         add(None, "whether the members have the same data", why);
     }
     if let Some(why) = cluster.contents.unread().filter(|_| cluster.is_store_full()) {
-        add(None, "what fills the store", why);
+        add(None, "what fills the database", why);
     }
     gaps
 }

@@ -49,7 +49,7 @@ fn cluster(diagnosis: &Diagnosis) -> String {
         });
     let charts = [
         latency("fsync of the log", |it| it.fsync_ms),
-        latency("Commit of the store", |it| it.commit_ms),
+        latency("Commit of the database", |it| it.commit_ms),
         latency("Round trip to the other members", |it| it.round_trip_ms),
         stores(diagnosis),
         contents(diagnosis),
@@ -142,7 +142,7 @@ fn stores(diagnosis: &Diagnosis) -> String {
             format!("{} of {}", size(bytes), size(row.quota_bytes)),
         ))
     };
-    chart("Store", "its size, of the quota", &diagnosis.members.iter().filter_map(bar).collect::<Vec<_>>())
+    chart("Database", "its size, of the quota", &diagnosis.members.iter().filter_map(bar).collect::<Vec<_>>())
 }
 
 fn contents(diagnosis: &Diagnosis) -> String {
@@ -159,7 +159,7 @@ fn contents(diagnosis: &Diagnosis) -> String {
     });
     let free = ("free pages".to_owned(), 0.0, share(contents.free), size(contents.free));
     chart(
-        "What fills the store",
+        "What fills the database",
         "current values (dark) and history",
         &prefixes.chain([free]).collect::<Vec<_>>(),
     )

@@ -514,7 +514,7 @@ fn check_blames_only_the_far_host() {
     let measured = json!({"state": state, "hosts": ([1, 2, 3].map(host)), "zones": [["h1", "a"], ["h2", "a"], ["h3", "b"]]});
     let expected = [
         "cluster c: 3 of 3 voters are healthy, 1 more may fail",
-        "leader m1, release 3.5.1",
+        "leader m1, version 3.5.1",
         "zone a must not fail, since 2 of 3 voters are there",
         "h2: slow network: 500 ms or more to every other member, with a heartbeat of 100 ms",
         "h3: the database of h3 uses 88 % of its quota. Next: quorate defrag --all",

@@ -73,7 +73,11 @@ impl fmt::Display for Drain {
         else {
             return write!(f, "is drained, and {RECORD} there does not say by whom");
         };
-        let purpose = if self.is_for_playbook { " for a playbook that has not ended well" } else { "" };
+        let purpose = if self.is_for_playbook {
+            " for a playbook that has not ended well (the same `reboot --playbook` continues)"
+        } else {
+            ""
+        };
         write!(
             f,
             "is drained{purpose}, by {} since {}",

@@ -34,7 +34,7 @@ impl std::fmt::Display for LaterFormat {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
-            "{MARKS} has format {}, and this release of Quorate reads {VERSION}: use a later release",
+            "{MARKS} has format {}, and this version of Quorate reads {VERSION}: use a later version",
             self.0
         )
     }

@@ -1,6 +1,6 @@
 //! The backups of a cluster as its inventory describes them: both locations, the members' timers, and the project's keys.
 //!
-//! **Invariant:** a second location that cannot be listed never counts as empty.
+//! **Invariant:** an off-site location that cannot be listed never counts as empty.
 //!
 //! Not here: whose a snapshot is, and which ones are copied and deleted (`quorate_store`).
 
@@ -41,7 +41,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long a report waits for the second location.
+/// How long a report waits for the off-site location.
 pub const FOR_REPORT: Duration = Duration::from_secs(8);
 /// How long a decision does.
 pub const FOR_DECISION: Duration = Duration::from_mins(2);
@@ -49,7 +49,7 @@ pub const FOR_DECISION: Duration = Duration::from_mins(2);
 const FOR_HOST: Duration = Duration::from_secs(20);
 /// A report reads the facts of so many of the newest copies.
 const IN_REPORT: usize = 100;
-/// For this time, the second location is not listed again.
+/// For this time, the off-site location is not listed again.
 const FRESH: Duration = Duration::from_mins(1);
 
 #[derive(Clone)]
@@ -64,14 +64,14 @@ pub struct Backups {
     /// The file with what the project has seen of the cluster.
     record_path: Option<PathBuf>,
     second: Option<Arc<Location>>,
-    /// When the second location was listed, and what it had.
+    /// When the off-site location was listed, and what it had.
     listed: Option<Instant>,
     there: Listing,
     /// Why it could not be listed.
     unlisted: Option<String>,
     context: EtcdContext,
     members: Vec<SpecMember>,
-    /// The timers of the hosts that answered when the second location was listed.
+    /// The timers of the hosts that answered when the off-site location was listed.
     timers: Vec<HostTimer>,
 }
 
@@ -113,7 +113,7 @@ impl Backups {
         match &self.second {
             Some(second) if is_remote || !job::is_transient(Path::new(&place)) => Ok(Some(second.clone())),
             _ => Err("this job would save a snapshot in a folder that is deleted when it ends. Set etcd_backup_copy to a \
-                      second location, or etcd_backup_dir to a folder that outlives the job"
+                      off-site location, or etcd_backup_dir to a folder that outlives the job"
                 .to_owned()),
         }
     }
@@ -212,7 +212,7 @@ impl Backups {
         })
     }
 
-    /// Asks the members' timers and lists the second location, unless that was just done. In this order, the copy of a
+    /// Asks the members' timers and lists the off-site location, unless that was just done. In this order, the copy of a
     /// run that ends meanwhile is not missed.
     pub async fn list_copies(&mut self, limit: Duration) {
         if self.listed.is_some_and(|at| at.elapsed() < FRESH) {
@@ -236,18 +236,18 @@ impl Backups {
         };
     }
 
-    /// The second location and the reason, if it could not be listed.
+    /// The off-site location and the reason, if it could not be listed.
     pub fn unlisted(&self) -> Option<String> {
         Some(format!("{}: {}", self.second.as_ref()?, self.unlisted.as_ref()?))
     }
 
-    /// The sentence about older and deleted versions in the bucket of the second location, if there are any.
+    /// The sentence about older and deleted versions in the bucket of the off-site location, if there are any.
     pub fn hidden(&self) -> Option<String> {
         let second = self.second.as_ref().filter(|_| self.knows_copies())?;
         tokio::task::block_in_place(|| second.hidden(&self.owner.name))
     }
 
-    /// Whether the content of a second location is known.
+    /// Whether the content of an off-site location is known.
     pub fn knows_copies(&self) -> bool {
         self.listed.is_some() && self.unlisted.is_none()
     }
@@ -416,7 +416,7 @@ impl Backups {
         inventory
     }
 
-    /// The same after a look at the second location, if no host has data of a cluster that has served.
+    /// The same after a look at the off-site location, if no host has data of a cluster that has served.
     pub async fn complete(&mut self, mut inventory: Inventory, facts: &Facts) -> Inventory {
         inventory.evidence.restoring = self.restoring(facts);
         let mut data = facts.hosts.values().filter_map(|host| host.data.as_ref());
@@ -428,7 +428,7 @@ impl Backups {
         self.inform(inventory)
     }
 
-    /// A warning if the second location has snapshots of a cluster on other hosts. That can be the same cluster, if all
+    /// A warning if the off-site location has snapshots of a cluster on other hosts. That can be the same cluster, if all
     /// its hosts were replaced.
     pub fn namesake(&self) -> Option<String> {
         let all = self.knows_copies().then(|| self.catalogue(None))?;

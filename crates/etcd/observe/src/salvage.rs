@@ -81,7 +81,7 @@ impl Base {
             .collect();
         for other in others {
             let store = store_of(context, &other).await;
-            if base.offer(facts, &host, best, format!("the store of {other}"), store) {
+            if base.offer(facts, &host, best, format!("the database of {other}"), store) {
                 return base;
             }
         }
@@ -136,8 +136,9 @@ impl Base {
 
     /// For the preview.
     pub fn note(&self, plan: &Plan) -> Option<String> {
-        self.used_by(plan)
-            .map(|Found { host, origin, .. }| format!("the copy of the store that {host} gets is {origin}"))
+        self.used_by(plan).map(|Found { host, origin, .. }| {
+            format!("the copy of the database that {host} gets is {origin}")
+        })
     }
 
     /// Copies the store to the host if the plan needs it, and returns whether it has.

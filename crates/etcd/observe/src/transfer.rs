@@ -51,7 +51,7 @@ pub async fn watch_salvage(context: EtcdContext, host: String, total: Option<u64
             report.ok().and_then(|report| report.activity?.salvaged).filter(|done| *done > before)
         {
             let state = describe(done, total, done - before, looked.elapsed());
-            context.run.emit(Event::Progress(format!("{host} writes the salvaged store: {state}")));
+            context.run.emit(Event::Progress(format!("{host} writes the salvaged database: {state}")));
             before = done;
         }
     }

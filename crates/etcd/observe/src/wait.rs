@@ -213,15 +213,15 @@ impl Progress {
 
         if receives {
             Some(format!(
-                "receives the store: {}",
+                "receives the database: {}",
                 crate::transfer::describe(now.received?, leader.store, now.received? - had?, since)
             ))
         } else if rewrites {
-            Some(format!("writes its new store: {} MiB", now.rewritten? >> 20))
+            Some(format!("writes its new database: {} MiB", now.rewritten? >> 20))
         } else if applies || gains {
             Some(format!("applies its log: {} entries are left", behind.unwrap_or(0)))
         } else {
-            loads.then(|| "reads its store".to_owned())
+            loads.then(|| "reads its database".to_owned())
         }
     }
 }
@@ -242,7 +242,7 @@ mod tests {
                 Duration::from_secs(10),
             )
         });
-        let second = "receives the store: 30 of 100 MiB, 2.0 MiB/s, 35 s left".to_owned();
+        let second = "receives the database: 30 of 100 MiB, 2.0 MiB/s, 35 s left".to_owned();
         assert_eq!(lines, [None, Some(second), None, None, None]);
     }
 

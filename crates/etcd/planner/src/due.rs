@@ -203,22 +203,22 @@ impl fmt::Display for Due {
             Self::Ignored { host, names } => {
                 write!(
                     f,
-                    "the release of etcd on {host} has other names for these settings, so they have no effect: {}",
+                    "the version of etcd on {host} has other names for these settings, so they have no effect: {}",
                     names.join(", ")
                 )
             }
             Self::OpenDowngrade(target) => write!(
                 f,
-                "a downgrade to {target} was begun and not finished, so no member can join. An upgrade to the present release \
+                "a downgrade to {target} was begun and not finished, so no member can join. An upgrade to the present version \
                  cancels it, and one to {target} with --downgrade finishes it"
             ),
             Self::NearQuota { host, percent, .. } => {
                 write!(f, "the database of {host} uses {percent} % of its quota")
             }
-            Self::FreePages(host) => write!(f, "more than half of the store of {host} is free pages"),
+            Self::FreePages(host) => write!(f, "more than half of the database of {host} is free pages"),
             Self::MixedReleases(all) => {
                 let all: Vec<String> = all.iter().map(Release::to_string).collect();
-                write!(f, "the members run different releases of etcd: {}", all.join(", "))
+                write!(f, "the members run different versions of etcd: {}", all.join(", "))
             }
         }
     }

@@ -118,7 +118,7 @@ pub fn data_evidence(facts: &Facts, inventory: &Inventory, host: &str) -> Option
         (Some(damage), _) => damage.clone(),
         (None, Some(log)) if facts.skips_until(host).is_some() => {
             format!(
-                "the log in {path} ends at entry {}, before the store, so etcd skips new writes",
+                "the log in {path} ends at entry {}, before the database, so etcd skips new writes",
                 log.index
             )
         }
@@ -131,7 +131,7 @@ pub fn data_evidence(facts: &Facts, inventory: &Inventory, host: &str) -> Option
             )
         }
         _ if report.is_unread || report.pod.as_ref().is_some_and(|pod| pod.is_unread) => return None,
-        (None, None) if report.store => format!("{path} has a store, but no log"),
+        (None, None) if report.store => format!("{path} has a database, but no log"),
         _ => format!("{path} has no data"),
     })
 }

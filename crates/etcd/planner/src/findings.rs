@@ -200,7 +200,7 @@ impl State<'_> {
             && !member.is_healthy()
         {
             return not_serving(&format!(
-                "it is receiving the store from the leader, {} MiB so far. Wait",
+                "it is receiving the database from the leader, {} MiB so far. Wait",
                 bytes >> 20
             ));
         }

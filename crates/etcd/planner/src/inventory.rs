@@ -31,7 +31,7 @@ pub struct Inventory {
     pub has_neighbours: bool,
     /// The newest snapshot of the cluster as a word of a command, unless the cluster was purged on purpose.
     pub snapshot: Option<String>,
-    /// The second location of snapshots and the reason, if it cannot be listed.
+    /// The off-site location of snapshots and the reason, if it cannot be listed.
     pub unlisted: Option<String>,
     /// `etcd_sync_rename`: members may get other names.
     pub may_rename: bool,

@@ -98,7 +98,7 @@ impl fmt::Display for PodTrouble {
                     variable => format!("set --{it} (or the variable {variable})"),
                 });
                 let caution = if settings.iter().any(|it| it.name == "quota-backend-bytes") {
-                    ". If a preStop hook removes members, they cannot join a full store again: also set updateStrategy \
+                    ". If a preStop hook removes members, they cannot join a full database again: also set updateStrategy \
                      to OnDelete, and then use `quorate restart`, which avoids the hook"
                 } else {
                     ""

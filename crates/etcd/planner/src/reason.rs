@@ -247,7 +247,7 @@ impl fmt::Display for Hazard {
             ),
             Self::Quota { quota, size } => write!(
                 f,
-                "the cluster would refuse all writes: the member's quota is {}, and its store has {}. Raise \
+                "the cluster would refuse all writes: the member's quota is {}, and its database has {}. Raise \
                  etcd_quota, or quota-backend-bytes in a configuration of your own",
                 crate::size(*quota),
                 crate::size(*size)
@@ -324,7 +324,7 @@ impl fmt::Display for Reason {
                  an empty cluster: {EMPTY_CLUSTER}"
             ),
             Self::SnapshotsUnknown(why) => format!(
-                "no host has data, and the second location may have snapshots of the cluster, but cannot be listed \
+                "no host has data, and the off-site location may have snapshots of the cluster, but cannot be listed \
                  ({why}). To create an empty cluster all the same: {EMPTY_CLUSTER}"
             ),
             Self::Certificates(why) => format!(
@@ -343,7 +343,7 @@ impl fmt::Display for Reason {
             Self::DataLost(host) => format!("{host} has lost its data"),
             Self::Damaged { host, why } => format!("the data of {host} cannot be used: {why}"),
             Self::LogMissing(host) => format!(
-                "{host} has a store, but no write-ahead log. If the log is in a separate directory (--wal-dir), start \
+                "{host} has a database, but no write-ahead log. If the log is in a separate directory (--wal-dir), start \
                  the member"
             ),
             Self::ForeignData { host, runs: true } => format!(
@@ -415,7 +415,7 @@ impl fmt::Display for Reason {
             ),
             Self::Joining(host) => format!("{host} has not finished joining the cluster"),
             Self::NoSpace { size, of_pods } => format!(
-                "the cluster refuses writes: the store has reached its quota, at {}. If compacting it does not free \
+                "the cluster refuses writes: the database has reached its quota, at {}. If compacting it does not free \
                  enough, delete keys, or raise the quota: {}",
                 crate::size(*size),
                 if *of_pods {
@@ -425,7 +425,7 @@ impl fmt::Display for Reason {
                 }
             ),
             Self::JoinsFull(host) => format!(
-                "{host} cannot join a full store, and the members do not have the larger etcd_quota yet: run sync once \
+                "{host} cannot join a full database, and the members do not have the larger etcd_quota yet: run sync once \
                  without {host} in the inventory"
             ),
             Self::Corrupt(members) if members.is_empty() => {
@@ -461,7 +461,7 @@ impl fmt::Display for Reason {
                 format!("`etcd_quota: {bytes}` means {bytes} bytes. Add a unit, as in `etcd_quota: {bytes}G`")
             }
             Self::QuotaTooSmall { quota, size } => format!(
-                "etcd_quota is {}, but the store has {}: the cluster would refuse all writes. Raise etcd_quota; a \
+                "etcd_quota is {}, but the database has {}: the cluster would refuse all writes. Raise etcd_quota; a \
                  colleague may have done so in a newer version of the inventory",
                 crate::size(*quota),
                 crate::size(*size)
@@ -470,7 +470,7 @@ impl fmt::Display for Reason {
                 "{host} needs {} for {}, but only {} are free on the disk of its data: free some space, or enlarge \
                  the disk",
                 crate::size(*needed),
-                if *copy { "a copy of its data" } else { "the store" },
+                if *copy { "a copy of its data" } else { "the database" },
                 crate::size(*free)
             ),
             Self::Pending { member, learner: true } => format!("{member} is a learner, and etcd allows one learner at a time"),

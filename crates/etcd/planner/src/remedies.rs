@@ -71,7 +71,7 @@ pub const OF_CLIENTS: &Remedies = &[
     ),
     (
         "incompatible with server|: 'pg_ctl'|: 'postgres'|/pg_ctl'|bin/postgres'|pg_controldata'",
-        "set postgresql.bin_dir to the programs of the release that has written the data",
+        "set postgresql.bin_dir to the programs of the version that has written the data",
     ),
     (
         "system id is invalid",
@@ -173,7 +173,7 @@ pub const OF_ETCD: &Remedies = &[
     ),
     (
         "unsupported platform|unsupported architecture",
-        "install a release that supports this architecture, or set ETCD_UNSUPPORTED_ARCH",
+        "install a version that supports this architecture, or set ETCD_UNSUPPORTED_ARCH",
     ),
 ];
 

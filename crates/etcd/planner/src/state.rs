@@ -196,7 +196,7 @@ impl<'a> State<'a> {
         if let Some(applied) = self.facts.skips_until(&host.wanted.name).filter(|_| is_own) {
             let end = facts.log().map_or(0, |log| log.index);
             let skips = format!(
-                "its log ends at entry {end}, before its store at entry {applied}, so it skips new writes"
+                "its log ends at entry {end}, before its database at entry {applied}, so it skips new writes"
             );
             return Data::Damaged(Damage::Files(
                 facts.data.as_ref().and_then(|it| it.damage.clone()).unwrap_or(skips),

@@ -310,7 +310,7 @@ impl fmt::Display for Step {
             Self::StartRestored(_) => write!(f, "start {hosts} with the restored data"),
             Self::FinishRestore => f.write_str("adapt the restored keys and logins to the running clients"),
             Self::CheckUpgrade(_) => write!(f, "check the clients, and the settings of {hosts}"),
-            Self::FindPatch(_) => write!(f, "look for a newer patch release for {hosts}"),
+            Self::FindPatch(_) => write!(f, "look for a newer patch version for {hosts}"),
             Self::CheckV2(_) => write!(f, "check that there is no v2 data on {hosts}"),
             Self::EnableDowngrade(minor) => write!(f, "convert the data for 3.{minor}"),
             Self::CancelDowngrade => f.write_str("cancel the downgrade"),
@@ -319,11 +319,11 @@ impl fmt::Display for Step {
             }
             Self::CutLogs(hosts) => write!(
                 f,
-                "let {} save a snapshot of the log, whose replay would fill a new member's store",
+                "let {} save a snapshot of the log, whose replay would fill a new member's database",
                 hosts.join(", ")
             ),
-            Self::Install { .. } => write!(f, "install the new release on {hosts}"),
-            Self::Upgrade(_) => write!(f, "restart {hosts} with the new release, without a rollback"),
+            Self::Install { .. } => write!(f, "install the new version on {hosts}"),
+            Self::Upgrade(_) => write!(f, "restart {hosts} with the new version, without a rollback"),
             Self::Pack(_) => write!(f, "stop {hosts}, and copy its data to the controller"),
             Self::Unpack { .. } => write!(f, "copy the data to {hosts}, and change the member's address"),
             Self::Arrive(_) => write!(f, "start the moved member on {hosts}"),

@@ -171,7 +171,7 @@ fn failed_probe(warning: &str) -> Option<String> {
         .into_iter()
         .find(|kind| warning.starts_with(&format!("{kind} probe failed")))?;
     Some(format!(
-        "its {} probe kills etcd before that serves. A large store needs more time: give the container a startupProbe with a \
+        "its {} probe kills etcd before that serves. A large database needs more time: give the container a startupProbe with a \
          larger failureThreshold in the manifest",
         kind.to_lowercase()
     ))

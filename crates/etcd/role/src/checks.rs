@@ -116,8 +116,8 @@ fn runtime(vars: &Vars<'_>) -> Result<Option<String>> {
                 return Ok(Some(PodTrouble::CertificatesInSecret.to_string()));
             }
             None if asked("etcd_version").is_some() => format!(
-                "the StatefulSet determines the release: set the image of etcd {} in its manifest, or in the values \
-                 of its chart, at most one minor release ahead",
+                "the StatefulSet determines the version: set the image of etcd {} in its manifest, or in the values \
+                 of its chart, at most one minor version ahead",
                 vars.text("etcd_version")?
             ),
             None => format!(

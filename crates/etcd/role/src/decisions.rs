@@ -33,7 +33,7 @@ const ALL: &[(&str, Fields)] = &[
     ("saved", tasks::Saved::FIELDS),
     ("install", programs::Install::FIELDS),
     ("upgrade", programs::Upgrade::FIELDS),
-    ("given", &[("", "The sentence on the release in `etcd_given`, for one host of a new cluster to print.")]),
+    ("given", &[("", "The sentence on the version in `etcd_given`, for one host of a new cluster to print.")]),
     ("release", programs::Release::FIELDS),
     ("dir", tasks::Dir::FIELDS),
     ("conf", configuration::Conf::FIELDS),
@@ -62,7 +62,7 @@ const OTHERS: &[(&str, Fields)] = &[
         ("refusal", "Why the run must end before it changes anything, by `etcd_init`, `etcd_seen` and `etcd_cluster_seen`; empty if it may continue."),
         ("code", "The code of that refusal, if the safeguard is its cause."),
         ("start_refusal", "Why the member must not start, as when it would found a second cluster; empty if it may."),
-        ("configuration_refusal", "Why the configuration must not be written, as for an `etcd_quota` below the size of the store; empty if it may."),
+        ("configuration_refusal", "Why the configuration must not be written, as for an `etcd_quota` below the size of the database; empty if it may."),
     ]),
     ("etcd_refusal", &[
         ("inventory", "Which variable has an invalid value; empty if none has."),

@@ -259,9 +259,9 @@ pub(crate) fn given(vars: &Vars<'_>) -> Result<String> {
     let is_old = minor(&release).is_some_and(|minor| minor < 5);
     let sentences = [
         Some(format!("Cluster {} gets etcd {release}, {origin}.", vars.text("etcd_cluster")?)),
-        is_old.then(|| "WARNING: this release gets no more fixes, not even for security.".to_owned()),
+        is_old.then(|| "WARNING: this version gets no more fixes, not even for security.".to_owned()),
         (is_old && is_packaged).then(|| {
-            "For the newest release that Quorate supports, set etcd_source: release and etcd_version: \"3.7\"".to_owned()
+            "For the newest version that Quorate supports, set etcd_source: release and etcd_version: \"3.7\"".to_owned()
         }),
     ];
     Ok(sentences.into_iter().flatten().collect::<Vec<_>>().join(" "))
@@ -298,14 +298,14 @@ pub(crate) fn release(vars: &Vars<'_>) -> Result<Release> {
             if !(oldest..=oldest.saturating_add(1)).contains(&own) && !vars.is_check_mode()? =>
         {
             format!(
-                "{} has etcd {now}, but cluster {} runs 3.{oldest}: etcd accepts no member with an older release, or with one \
-             that is more than one minor release newer. The cluster was not changed. Set {}",
+                "{} has etcd {now}, but cluster {} runs 3.{oldest}: etcd accepts no member with an older version, or with one \
+             that is more than one minor version newer. The cluster was not changed. Set {}",
                 vars.host()?,
                 vars.text("etcd_cluster")?,
                 match (is_unit, is_package) {
                     _ if vars.is_process()? =>
                         format!("etcd_source to release, and etcd_version to 3.{oldest}"),
-                    (true, false) => format!("etcd_version to a release of 3.{oldest}"),
+                    (true, false) => format!("etcd_version to a version of 3.{oldest}"),
                     (true, true) =>
                         format!("etcd_debs to a list of packages of 3.{oldest} on the controller"),
                     (false, _) => format!("etcd_image to an image of 3.{oldest}"),

@@ -58,7 +58,7 @@ impl Write for Scratch {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         self.append(data).map(|()| data.len()).map_err(|error| {
             io::Error::other(format!(
-                "cannot write a temporary file in {}: {error}. Set TMPDIR to a folder with room for the store",
+                "cannot write a temporary file in {}: {error}. Set TMPDIR to a folder with room for the database",
                 folder().display()
             ))
         })

@@ -219,7 +219,7 @@ pub enum ApplyError {
     Etcd(#[from] EtcdError),
     /// More keys would raise the alarm NOSPACE, with which the cluster refuses all writes.
     #[error(
-        "the store uses {} of its {} MiB, and at this quota the cluster would refuse all writes. Raise etcd_quota and \
+        "the database uses {} of its {} MiB, and at this quota the cluster would refuse all writes. Raise etcd_quota and \
          run `quorate sync`, or free space: `quorate du` shows what fills it", .used >> 20, .quota >> 20
     )]
     Quota {

@@ -8,6 +8,6 @@
     hosts: "{{ etcd_patronis }}"
     state: paused
     member: "{{ etcd_turn | default(omit) }}"
-    optional: true    # a full store takes no pause, and needs the restart for a larger quota
+    optional: true    # a full database takes no pause, and needs the restart for a larger quota
     required: "{{ etcd_client_ready | default(true) }}"
   changed_when: false

@@ -9,7 +9,7 @@
     hosts: "{{ etcd_stopped | default([]) }}"
   register: etcd_watches
 
-- name: Restart vip-manager, since releases before 2.6 do not watch again after a member has stopped
+- name: Restart vip-manager, since versions before 2.6 do not watch again after a member has stopped
   ansible.builtin.systemd_service:
     name: "{{ item.unit }}"
     state: restarted

@@ -1,7 +1,7 @@
 # Checks the free space for files that a step writes beside the data of a running member.
 #
 #   etcd_room       size of the files in bytes
-#   etcd_room_for   the step, for the message, such as `defragmenting the store`
+#   etcd_room_for   the step, for the message, such as `defragmenting the database`
 - name: Get the free space beside the data
   etcd_host_facts:
     data: "{{ etcd_data }}"

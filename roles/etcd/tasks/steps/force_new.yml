@@ -22,7 +22,7 @@
     data: "{{ etcd_data }}"
     state: read
   register: etcd_survivor
-  failed_when: false    # the store may be damaged
+  failed_when: false    # the database may be damaged
   when: ansible_check_mode
 
 - name: Back up the data

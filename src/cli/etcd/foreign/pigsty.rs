@@ -142,7 +142,7 @@ impl Found {
     /// Why its playbooks cannot run for this project.
     fn obstacle(&self, project: &Project) -> Option<String> {
         if Generation::of(&self.version).is_none() {
-            let version = if self.version.is_empty() { "of an unknown release" } else { &self.version };
+            let version = if self.version.is_empty() { "of an unknown version" } else { &self.version };
             return Some(format!(
                 "this is Pigsty {version}, and Quorate knows the playbooks of {} only. Here it runs status, doctor, backup, \
                  restart and defrag, which write none of Pigsty's files",

@@ -200,15 +200,15 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     operation!("move", "etcd-move.yml",
         about: "Move a member to another host, or a cluster to the URLs in the inventory",
         argument: Argument::FromTo,
-        flags: &[flag("with-data", Effect::Sets("etcd_by=data"), "Copy the member's data and keep its ID: for stores that are too large to send from the leader")],
+        flags: &[flag("with-data", Effect::Sets("etcd_by=data"), "Copy the member's data and keep its ID: for databases that are too large to send from the leader")],
         is_for_whole_cluster: true,
         examples: &["move 10.10.10.12 10.10.10.13", "move --dry-run"],
         details: "With two hosts, both of which must be in the inventory, it adds a member on NEW and removes the one on OLD (playbooks/etcd-migrate.yml). Without hosts, it applies changes of etcd_tls, etcd_address, etcd_port, etcd_peer_port and etcd_listen, without an outage for clients. If the run is interrupted, the same command finishes it.",
     ),
     operation!("upgrade", "etcd-upgrade.yml",
         about: "Upgrade etcd, one member at a time",
-        argument: Argument::Value { variable: "etcd_version", what: "RELEASE", help: "The release, such as 3.6 or 3.6.14; at most one minor release ahead" },
-        flags: &[flag("downgrade", Effect::Sets("etcd_downgrade=true"), "Go back one minor release, which etcd supports from 3.6 on")],
+        argument: Argument::Value { variable: "etcd_version", what: "VERSION", help: "The version, such as 3.6 or 3.6.14; at most one minor version ahead" },
+        flags: &[flag("downgrade", Effect::Sets("etcd_downgrade=true"), "Go back one minor version, which etcd supports from 3.6 on")],
         is_for_whole_cluster: true,
         examples: &["upgrade 3.6 --dry-run", "upgrade 3.6.14", "upgrade 3.5 --downgrade"],
         details: "A snapshot is saved first, and the leader is upgraded last. If the run is interrupted, the same command finishes it.",
@@ -227,7 +227,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
         has_pods: true,
         risks: &[],
         examples: &["backup --json", "backup --every 1h --copy-to s3://backups/etcd --test"],
-        details: "A snapshot contains every secret in the store: encrypt it, or keep it where only you can read it. `quorate backups` lists the snapshots. Older ones are deleted as etcd_backup_keep and etcd_backup_retention in the inventory say.\n\nBy default, each member that Quorate has set up also saves one snapshot an hour on its own host. For backups that leave these hosts while the controller is off, set these variables in the inventory, and run `quorate sync`: etcd_backup_on_members (such as 1h), etcd_backup_recipients (a list of public keys from age-keygen), etcd_backup_copy (a second location) and, for restores, etcd_backup_identity (the file with the private key). The members copy by themselves, so for HOST:FOLDER, root on each member needs an ssh key and the host key of HOST. Encrypted backups include the CA and the passwords of the project.",
+        details: "A snapshot contains every secret in the database: encrypt it, or keep it where only you can read it. `quorate backups` lists the snapshots. Older ones are deleted as etcd_backup_keep and etcd_backup_retention in the inventory say.\n\nBy default, each member that Quorate has set up also saves one snapshot an hour on its own host. For backups that leave these hosts while the controller is off, set these variables in the inventory, and run `quorate sync`: etcd_backup_on_members (such as 1h), etcd_backup_recipients (a list of public keys from age-keygen), etcd_backup_copy (an off-site location) and, for restores, etcd_backup_identity (the file with the private key). The members copy by themselves, so for HOST:FOLDER, root on each member needs an ssh key and the host key of HOST. Encrypted backups include the CA and the passwords of the project.",
     ),
     operation!("restore", "etcd-restore.yml",
         without_project: Some(Purpose::Rebuilds),
@@ -296,7 +296,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     ),
     operation!("defrag", "etcd-defrag.yml",
         without_project: Some(Purpose::KeepsMembers),
-        about: "Give free pages of the store back to the disk, one member at a time",
+        about: "Give free pages of the database back to the disk, one member at a time",
         flags: &[
             flag("compact", Effect::Sets("etcd_compact=true"), "Compact the history first, so that more pages are free. `quorate undo` then needs a snapshot"),
             flag("all", Effect::Sets("etcd_defrag_percent=0 etcd_defrag_bytes=0"), "Also members with less than 30 % or 100 MiB of free pages"),
@@ -306,7 +306,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
         has_pods: true,
         risks: &[OUTAGE, DEGRADED, FAILOVER, QUORUM_LOSS],
         examples: &["defrag", "defrag --compact --all", "defrag --clear-alarm"],
-        details: "A member does not answer while it is defragmented, so the leader first transfers its leadership. `quorate du` shows what fills the store.",
+        details: "A member does not answer while it is defragmented, so the leader first transfers its leadership. `quorate du` shows what fills the database.",
     ),
     operation!("monitor", "etcd-monitor.yml",
         about: "Let Prometheus scrape the members, and give it alert rules",
@@ -340,7 +340,7 @@ fn seconds(text: &str) -> Result<String, String> {
     duration(text).map(|duration| duration.as_secs().to_string())
 }
 
-/// A second location for snapshots. The role takes only an absolute path for a folder.
+/// An off-site location for snapshots. The role takes only an absolute path for a folder.
 fn location(text: &str) -> Result<String, String> {
     if text.split('/').next().is_some_and(|first| first.contains(':')) {
         return Ok(text.to_owned());

@@ -139,7 +139,7 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
 
 /// A table of the members. The last column is not padded.
 fn table(members: &[MemberStatus], look: OutputStyle) -> Vec<String> {
-    let head = ["member", "role", "release", "lag", "store", "certificate", "state"].map(str::to_owned);
+    let head = ["member", "role", "version", "lag", "size", "certificate", "state"].map(str::to_owned);
     let mut rows = vec![head];
     // without a member list it is unknown which hosts are members
     let listed = members.iter().any(|member| member.role != "none");

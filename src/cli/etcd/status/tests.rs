@@ -158,7 +158,7 @@ fn healthy_cluster_has_no_next_step() {
     assert_eq!(
         show::text(&[status], OutputStyle { colour: false, columns: 80 }),
         "etcd: 3 of 3 voters healthy, 1 more may fail
-  member  role    release  lag  store   certificate  state
+  member  role    version  lag  size    certificate  state
   a       leader  3.5.16   0    25 KiB  -            healthy
   b       voter   3.5.16   0    25 KiB  -            healthy
   c       voter   3.5.16   0    25 KiB  -            healthy

@@ -244,7 +244,7 @@ impl TaskExecution<'_> {
         }
 
         let (mut totals, mut memory) = (Totals::default(), MemoryWatch::default());
-        let additions = self.may_extend_in_place(&scope).then(Additions::default);
+        let additions = self.may_extend_in_place().then(Additions::default);
         for (index, item) in items.iter().enumerate() {
             if index == FIRST_SHARING_ITEM {
                 scope.earlier_results = Some(Arc::default());
@@ -301,14 +301,12 @@ impl TaskExecution<'_> {
     }
 
     /// Whether the facts in the result of an item are neither shown nor kept, if the loop sets many values.
-    fn may_extend_in_place(&self, scope: &TaskScope) -> bool {
+    fn may_extend_in_place(&self) -> bool {
         let shared = &self.run.shared;
         Additions::are_possible(self.step)
             && shared.plugins.own.action(&self.step.task.action.written).is_none()
             && shared.options.verbosity == 0
-            && self.run.forecast.get().is_none()
             && !self.has_own_result
-            && !self.no_log(scope)
     }
 
     /// Records that an item of a command has finished. The journal gets a result only for the whole loop.

@@ -7,15 +7,15 @@ use quorate_playbook::program::Step;
 use quorate_report::outcome::PlayEffect;
 use quorate_value::{Dict, Key, Value};
 use quorate_vars::{TaskScope, render};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// How many values the items of a loop can set before their own copies are dropped.
 const MAX_VALUES: usize = 100_000;
 
-/// What an item adds to the variables that the item before has set. Until [`SetValues::join`], it has their old values.
+/// The variables that an item extends. Until [`SetValues::join`], its arguments and effects have only what it adds to them.
 #[derive(Default)]
-pub(super) struct Additions(Mutex<Dict>);
+pub(super) struct Additions(Mutex<HashSet<Key>>);
 
 impl Additions {
     /// Whether a step is a `set_fact` of which nothing reads the new values before the item has ended.
@@ -38,6 +38,7 @@ impl Additions {
             "label",
             "loop",
             "name",
+            "no_log",
             "remote_user",
             "run_once",
             "tags",
@@ -47,7 +48,7 @@ impl Additions {
         step.module() == "set_fact" && step.keyword_names().all(|name| ALLOWED.contains(&name))
     }
 
-    /// Renders the new value of a variable.
+    /// Renders the new value of a variable, or what is added to its old one.
     pub(super) fn render(
         &self,
         scope: &TaskScope,
@@ -58,10 +59,10 @@ impl Additions {
         let (value, more) = render::extension(scope, written, base)?;
         let mut added = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match more {
-            Some(more) => added.insert(name.clone(), more),
-            None => added.remove_key(name),
+            Some(_) => added.insert(name.clone()),
+            None => added.remove(name),
         };
-        Ok(value)
+        Ok(more.unwrap_or(value))
     }
 }
 
@@ -114,7 +115,7 @@ impl SetValues {
     ) {
         let added = std::mem::take(&mut *additions.0.lock().unwrap_or_else(PoisonError::into_inner));
         let [PlayEffect::Set { host, vars, cacheable }] = effects else { return };
-        for (key, more) in &added {
+        for key in &added {
             let Some((name, value)) = key.as_str().and_then(|name| Some((name, vars.get_mut(name)?))) else {
                 continue;
             };
@@ -122,8 +123,7 @@ impl SetValues {
             if let Some(PlayEffect::Set { vars, .. }) = last.and_then(|index| earlier.get_mut(*index)) {
                 vars.remove(name);
             }
-            locals.remove(name);
-            *value = std::mem::take(value).joined(more).unwrap_or_default();
+            *value = locals.remove(name).and_then(|old| old.joined(value)).unwrap_or_default();
             locals.insert(name, value.clone());
         }
     }

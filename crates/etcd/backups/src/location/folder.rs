@@ -51,7 +51,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let (mut from, mut file) = (File::open(from)?, file::create_private(&part)?);
     let part = tempfile::TempPath::try_from_path(part)?;
     io::copy(&mut from, &mut file)?;
-    // not every file system of a second location keeps times
+    // not every file system of an off-site location keeps times
     from.metadata().and_then(|from| file.set_modified(from.modified()?)).ok();
     file.sync_all()?;
     Ok(part.persist(to)?)

@@ -45,7 +45,7 @@ pub fn copy(from: &File, to: &File) -> Result<()> {
             return to.write_all_at(&header, 0);
         }
     }
-    Err(Error::other("the store changes too quickly to be copied"))
+    Err(Error::other("the database changes too quickly to be copied"))
 }
 
 struct Copy<'a> {

@@ -34,7 +34,9 @@ pub fn raise(log: &Path, snapshots: &Path, now: i64) -> io::Result<i64> {
     let store = remains::verify(&file)?;
     let applied = store.applied();
     if entries.reach(applied) != end.index {
-        return Err(io::Error::other(format!("the log lacks entries after {applied}, where the store ends")));
+        return Err(io::Error::other(format!(
+            "the log lacks entries after {applied}, where the database ends"
+        )));
     }
     let highest = store.revision.saturating_add(end.index - applied);
     let to = quorate_host::revision::unseen(i64::try_from(highest).unwrap_or(i64::MAX), now);

@@ -82,7 +82,7 @@ impl fmt::Display for Cause {
                 say!("force-new-cluster would throw all other members out")
             }
             Self::Hazard(Hazard::Quota { quota, size: store }) => say!(
-                "a quota of {} is below the {} of the store, so the cluster would refuse all writes",
+                "a quota of {} is below the {} of the database, so the cluster would refuse all writes",
                 size(*quota),
                 size(*store)
             ),
@@ -155,7 +155,7 @@ impl fmt::Display for Cause {
                 say!("etcd is set up there, but is not in the member list")
             }
             Self::SeparateStores => say!(
-                "each host has a store of its own: etcd was started before it was configured, and ignores initial-cluster since"
+                "each host has a database of its own: etcd was started before it was configured, and ignores initial-cluster since"
             ),
             Self::Learner => say!("it is a learner, so it has no vote"),
             Self::NotServing { why } => say!("it does not serve clients: {why}"),
@@ -179,7 +179,7 @@ impl fmt::Display for Cause {
                 say!("etcd is swapped out, because the host lacks memory")
             }
             Self::LacksMemory { .. } => {
-                say!("the host lacks memory, so etcd reads its store from the disk again and again")
+                say!("the host lacks memory, so etcd reads its database from the disk again and again")
             }
             Self::CpuLimit { share } => say!("etcd is throttled to {} of a processor", percent(*share)),
             Self::CpuSteal => say!("the hypervisor gives this machine's processors to others"),
@@ -232,13 +232,13 @@ impl fmt::Display for Cause {
             Self::DiskAlmostFull(path) => say!("the disk of {path} is almost full"),
             Self::Store { has_alarm, filling } => {
                 let effect = if *has_alarm {
-                    "the cluster refuses writes: the store has reached its quota"
+                    "the cluster refuses writes: the database has reached its quota"
                 } else {
-                    "the store is close to its quota, at which the cluster refuses writes"
+                    "the database is close to its quota, at which the cluster refuses writes"
                 };
                 match filling {
                     Filling::Freed => say!(
-                        "the cluster refuses writes: the store has room again, but the alarm was not cleared"
+                        "the cluster refuses writes: the database has room again, but the alarm was not cleared"
                     ),
                     Filling::MostlyFreePages => say!("{effect}, and most of it is free pages"),
                     Filling::ManyFreePages => say!("{effect}, and has many free pages"),
@@ -278,7 +278,9 @@ impl fmt::Display for Cause {
                     "it advertises only {url}, so clients on other hosts that follow the member list, such as Patroni, fail"
                 )
             }
-            Self::NoCompaction => say!("nothing compacts the history, so the store grows until it is full"),
+            Self::NoCompaction => {
+                say!("nothing compacts the history, so the database grows until it is full")
+            }
             Self::NoLogin => say!("its keys were not read, and the data of its members was not compared"),
             Self::BackupTrouble { why } => say!("{why}"),
             Self::NoBackup => say!("the cluster seems to have no recent backup"),

@@ -112,7 +112,7 @@ fn memory(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
     if let Some(group) = load.groups.iter().find(is_tight) {
         let finding = finding(Kind::Slow, Cause::MemoryLimit(group.memory_limit?));
         let evidence = format!(
-            "it needs {} besides its store, and waits for memory {} of the time",
+            "it needs {} besides its database, and waits for memory {} of the time",
             size(group.memory as u64),
             percent(group.memory_stall)
         );
@@ -159,7 +159,7 @@ fn disk(cluster: &Cluster, member: &Member, load: &Load) -> Option<Finding> {
         (member.metrics.seen().and_then(Window::fsync), member.metrics.seen().and_then(Window::commit));
     let (heartbeat, election) = member.setup.timing(Setup::current);
     let stalls = member.logged(60.0, &["slow fdatasync", "sync duration of"]);
-    let mut evidence: Vec<String> = [("fsync of the log", fsync), ("commit of the store", commit)]
+    let mut evidence: Vec<String> = [("fsync of the log", fsync), ("commit of the database", commit)]
         .iter()
         .filter_map(|(what, of)| Some(latency(what, (*of)?)))
         .collect();

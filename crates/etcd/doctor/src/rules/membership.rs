@@ -25,7 +25,7 @@ pub(super) fn measured(cluster: &Cluster, found: &[Finding]) -> Vec<Finding> {
                 "their hashes of the same revision agree, and its own does not",
             )
         } else if is_gone && cluster.is_healthy(member) {
-            (Cause::DataDeleted, "the store that its process has open is not in its data directory")
+            (Cause::DataDeleted, "the database that its process has open is not in its data directory")
         } else {
             continue;
         };

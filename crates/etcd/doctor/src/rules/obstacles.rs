@@ -128,7 +128,7 @@ fn program(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
                 oldest: oldest.clone(),
             });
             let obstacle = obstacle.shown_by(
-                "a member may be one minor release ahead of its cluster, and none behind".to_owned(),
+                "a member may be one minor version ahead of its cluster, and none behind".to_owned(),
             );
             let purpose = format!("install {oldest} there again; to check the result");
             (!(0..=1).contains(&(minor(own)? - minor(oldest)?)))

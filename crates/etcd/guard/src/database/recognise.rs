@@ -91,8 +91,9 @@ pub(super) fn is_package(name: &str) -> bool {
 
 /// Whether a task may pause a cluster.
 pub(super) fn may_pause(module: &str, args: &Dict) -> bool {
-    let names_pause = || args.values().any(|value| str_of(value).contains("pause"));
-    module.contains("patroni") || (module == "uri" || recognise::runs_commands(module)) && names_pause()
+    let names_pause =
+        || args.contains_key("pause") || args.values().any(|value| str_of(value).contains("pause"));
+    (module.contains("patroni") || module == "uri" || recognise::runs_commands(module)) && names_pause()
 }
 
 pub(super) fn of_module(module: &str, args: &Dict) -> Vec<Action> {
@@ -242,6 +243,13 @@ mod tests {
             format!("{:?} {target}", action.kind)
         };
         of_module(module, args).iter().map(one).collect::<Vec<_>>().join(", ")
+    }
+
+    #[test]
+    fn module_for_patroni_pauses_only_if_its_arguments_say_so() {
+        assert!(may_pause("patroni_cluster", &dict! {"state" => "paused"}));
+        assert!(may_pause("patroni_config", &dict! {"pause" => true}));
+        assert!(!may_pause("patroni_info", &dict! {"name" => "pg-test"}));
     }
 
     #[test]

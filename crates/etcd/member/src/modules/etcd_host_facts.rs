@@ -28,7 +28,7 @@ static SPEC: Spec = Spec::new(
     Param::list("peers", ParamType::Str)
         .doc("Addresses of other hosts. Returns the `addresses` of this host, and the `sources` of its connections to them."),
     Param::str("package").doc(
-        "The package of etcd. Returns its release as `packaged`, if it is installed or may be too old, and as `forbids_priority` whether a unit with a negative `Nice` would not start.",
+        "The package of etcd. Returns its version as `packaged`, if it is installed or may be too old, and as `forbids_priority` whether a unit with a negative `Nice` would not start.",
     ),
 ]);
 

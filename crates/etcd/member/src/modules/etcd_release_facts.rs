@@ -12,14 +12,14 @@ pub struct EtcdReleaseFacts;
 
 static SPEC: Spec = Spec::new(
     "etcd_release_facts",
-    "Returns in `version` the release of etcd that a member would start with; empty if the host does not have it yet.",
+    "Returns in `version` the version of etcd that a member would start with; empty if the host does not have it yet.",
 )
 .collection("quorate.etcd")
 .params(&[
     Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How the member runs."),
     Param::str("program").default_str("etcd").doc("The program that the member's unit runs."),
-    Param::bool("flags").default_bool(false).doc("Whether to try the member's flags with that release. `refusal` is what it says about them."),
-    Param::str("candidate").doc("A package, or the path of its file. `offered` is the release that installing it would give."),
+    Param::bool("flags").default_bool(false).doc("Whether to try the member's flags with that version. `refusal` is what it says about them."),
+    Param::str("candidate").doc("A package, or the path of its file. `offered` is the version that installing it would give."),
     Param::list("packages", ParamType::Str).doc("Installed packages. `is_unfinished` tells whether their installation was interrupted."),
 ]);
 

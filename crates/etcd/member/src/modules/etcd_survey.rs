@@ -36,7 +36,7 @@ static SPEC: Spec = Spec::new(
     Param::list("reads", ParamType::Path).doc("Files that the member must be able to read."),
     Param::list("sources", ParamType::Path).doc("Files in which its settings are written."),
     Param::list("logs", ParamType::Path).doc("Files to which the member logs."),
-    Param::list("command", ParamType::Str).doc("The command of the next start. Its program is asked for its release."),
+    Param::list("command", ParamType::Str).doc("The command of the next start. Its program is asked for its version."),
     Param::list("certificates", ParamType::Dict)
         .options(&[
             Param::path("path").required().doc("File with a certificate."),

@@ -48,7 +48,7 @@ static SPEC: Spec = Spec::new(
     Param::path("data").doc("The data directory of the running member. Default: the one in its settings."),
     Param::path("program").doc("The program to try. Default: the one that the unit runs."),
     Param::list("packages", ParamType::Str).doc("Names or files of packages that are not installed yet. Their program is tried, if it is one of `release`."),
-    Param::str("release").doc("For `packages`: the wanted release, such as `3.6`."),
+    Param::str("release").doc("For `packages`: the wanted version, such as `3.6`."),
     Param::bool("reload").default_bool(false).doc("Whether systemd reads the unit's files again before the start, as at a boot."),
     Param::bool("if_running").default_bool(false).doc("Whether to leave out the trial if the member does not run."),
     Param::path("copy_of").doc("A data directory that is about to become the member's. The trial runs on a copy of it."),

@@ -88,7 +88,7 @@ impl Store {
             writer.finish(&SnapshotInfo { cluster, member, version, revision, bytes, sha256 }, known.source)
         };
         tokio::task::block_in_place(write)
-            .map_err(|error| format!("the store in {}:{}: {error}", self.host, self.data))
+            .map_err(|error| format!("the database in {}:{}: {error}", self.host, self.data))
     }
 }
 

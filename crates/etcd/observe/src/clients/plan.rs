@@ -282,7 +282,7 @@ async fn upgrade(
     let seen = session.look().await;
     let clients = inspected.with_keys(&session.reach, &seen).await;
     let release =
-        Release::parse(release).ok_or_else(|| refused(format!("`{release}` is no release of etcd 3")))?;
+        Release::parse(release).ok_or_else(|| refused(format!("`{release}` is no version of etcd 3")))?;
     let is_accepted =
         value(session.call.scope, "etcd_client_ready").and_then(|it| it.to_bool_loose()) == Some(false);
     let warnings = match operations::check_upgrade(&clients, release, &inventories(context)) {

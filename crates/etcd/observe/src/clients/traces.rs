@@ -271,7 +271,7 @@ async fn repeat_for_vip_manager(
         return;
     }
     if patroni.vip.as_ref().is_some_and(|vip| vip.uses_v2) {
-        trace.notes.push("its release reads etcd's v2 API, so its request was not repeated".to_owned());
+        trace.notes.push("its version reads etcd's v2 API, so its request was not repeated".to_owned());
         return;
     }
     let Ok(host) = Host::open(context, &patroni.host).await.map(Arc::new) else {

@@ -54,7 +54,7 @@ const PERMISSION: &[Param] = &[
 pub static SPECS: &[Spec] = &[
     module("etcd_check", "Judge the measurements of etcd-check.yml, and return what is wrong").params(cluster![
         Param::new("measured", ParamType::Dict).required().doc("The state of the cluster, and the measurements and limits of its hosts, as that playbook collects them."),
-        Param::int("compare").default_int(256).doc("The data of the voters is compared if their stores have fewer MiB than this."),
+        Param::int("compare").default_int(256).doc("The data of the voters is compared if their databases have fewer MiB than this."),
     ]),
     module("etcd_guard", "Check that members of an etcd cluster can stop without loss of quorum, and allow later tasks to stop them").params(cluster![
         Param::str("step").required().choices(&["purge", "stop", "restart"]).doc("What the later tasks do with these members."),
@@ -107,7 +107,7 @@ pub static SPECS: &[Spec] = &[
         Param::bool("copy").default_bool(true).doc("For `alone`: whether to keep a copy of the data on the volume."),
         Param::str("snapshot").doc("For `staged`: the `dest` of `etcd_snapshot_copy`."),
         Param::str("sha256").doc("For `staged`: the SHA-256 of that snapshot."),
-        Param::bool("bare").default_bool(false).doc("For `staged`: whether it is the copy of a store, without a hash."),
+        Param::bool("bare").default_bool(false).doc("For `staged`: whether it is the copy of a database, without a hash."),
         Param::str("token").no_log_false().doc("For `staged`: the token of the restored cluster."),
         Param::int("revision").default_int(0).doc("For `staged`: the revision to which the data is raised."),
     ]),
@@ -119,16 +119,16 @@ pub static SPECS: &[Spec] = &[
         RETENTION,
         Param::bool("compress").default_bool(false).doc("Whether to compress the snapshot with gzip."),
         Param::path("passphrase_file").doc("File with a passphrase, with which the snapshot is encrypted as an Ansible vault."),
-        Param::list("stopped", ParamType::Str).doc("Hosts whose members have stopped since the snapshot in `dest` was saved. If one of their stores has later writes, it replaces that snapshot."),
+        Param::list("stopped", ParamType::Str).doc("Hosts whose members have stopped since the snapshot in `dest` was saved. If one of their databases has later writes, it replaces that snapshot."),
     ])
     .check(CheckSupport::Partial),
     module("etcd_snapshot_copy", "Verify a snapshot on the controller, and copy it to the host").params(&[
-        Param::path("src").required().doc("Snapshot file on the controller or in a second location, compressed and encrypted or not."),
+        Param::path("src").required().doc("Snapshot file on the controller or in an off-site location, compressed and encrypted or not."),
         Param::path("dest").doc("Path on the host for the decrypted snapshot. Without it, the snapshot is only verified."),
         Param::path("passphrase_file").doc("File with the passphrase of an encrypted snapshot. The vault passwords of the run are tried, too."),
         Param::bool("bare").default_bool(false).doc("Whether the file is a copy of `member/snap/db` of a stopped member, which has no hash at its end."),
     ]),
-    module("etcd_snapshot_sync", "Copy snapshots from the controller to a second location, and delete old ones there").params(&[
+    module("etcd_snapshot_sync", "Copy snapshots from the controller to an off-site location, and delete old ones there").params(&[
         Param::path("src").required().doc("Folder on the controller with the snapshots."),
         Param::str("dest").required().doc("A folder on the controller, `HOST:FOLDER` (needs rsync), or `s3://BUCKET/FOLDER` (needs rclone)."),
         Param::str("cluster").required().doc("Name of the cluster, with which the names of its snapshots begin."),
@@ -208,17 +208,17 @@ pub static SPECS: &[Spec] = &[
         Param::int("timeout").default_int(60).doc("Seconds to wait while another run holds the lock."),
     ]),
     Spec::new("etcd_release", "Download the programs of an official etcd release to the controller").collection("quorate").params(&[
-        Param::str("version").doc("The release, such as `3.6.14`. `3.6` means the newest 3.6 release in a folder or, with a URL, the newest one that Quorate was tested with. Optional with `files`."),
+        Param::str("version").doc("The version, such as `3.6.14`. `3.6` means the newest 3.6 release in a folder or, with a URL, the newest one that Quorate was tested with. Optional with `files`."),
         Param::str("url").default_str("https://github.com/etcd-io/etcd/releases/download").doc("URL, or folder on the controller, that has the releases as `vX.Y.Z/etcd-vX.Y.Z-linux-ARCH.tar.gz`, with `SHA256SUMS` beside each tarball."),
         Param::list("files", ParamType::Path).default(ConstValue::List(&[])).doc("Tarballs on the controller to use instead of `url`, with the file names of the release page. If `SHA256SUMS` exists beside a tarball, its checksum is verified."),
         Param::list("checksums", ParamType::Str).default(ConstValue::List(&[])).doc("SHA-256 of builds of your own. Any other tarball of a tested release has to be the official one. The environment variable `QUORATE_ETCD_CHECKSUMS` names more, separated by white space."),
         Param::str("machine").doc("Architecture of the host, as printed by `uname -m`. Default: that of the controller."),
         Param::path("cache").doc("Folder on the controller for the unpacked programs. Existing programs are not downloaded again. Default: that of `etcd_release_cache`."),
     ]),
-    Spec::new("etcd_settings", "Check that an etcd release supports settings of the configuration file").collection("quorate").params(&[
+    Spec::new("etcd_settings", "Check that an etcd version supports settings of the configuration file").collection("quorate").params(&[
         Param::new("settings", ParamType::Dict).required().doc("Settings of the configuration file, with their values."),
-        Param::str("version").default_str("").doc("The release, such as `3.6.14`, or the output of `etcd --version`. Without it, a setting is valid if any release supports it."),
-        Param::list("command", ParamType::Str).default(ConstValue::List(&[])).doc("Command that prints the release on the host, such as `[etcd, --version]`. Replaces `version`."),
+        Param::str("version").default_str("").doc("The version, such as `3.6.14`, or the output of `etcd --version`. Without it, a setting is valid if any version supports it."),
+        Param::list("command", ParamType::Str).default(ConstValue::List(&[])).doc("Command that prints the version on the host, such as `[etcd, --version]`. Replaces `version`."),
     ]),
 ];
 

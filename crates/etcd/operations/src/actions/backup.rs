@@ -1,4 +1,4 @@
-//! `etcd_snapshot` and `etcd_snapshot_sync`: save a snapshot on the controller, and copy snapshots to a second location.
+//! `etcd_snapshot` and `etcd_snapshot_sync`: save a snapshot on the controller, and copy snapshots to an off-site location.
 //!
 //! **Invariant:** older snapshots are deleted only for one that is complete and not damaged, and whose member is not known
 //! to differ from the others.
@@ -305,7 +305,7 @@ fn warnings(before: &Catalogue, facts: &Facts, format: &Format) -> impl Iterator
         "this snapshot is not encrypted, unlike the one before: set etcd_backup_passphrase in the inventory".to_owned()
     });
     let unverified = (!facts.verified && facts.damage.is_none()).then(|| {
-        "only the hash of this snapshot is verified: set TMPDIR to a folder with room for twice the store"
+        "only the hash of this snapshot is verified: set TMPDIR to a folder with room for twice the database"
             .to_owned()
     });
     let v2 = (facts.source.v2_keys > 0).then(|| {

@@ -111,7 +111,7 @@ async fn sending<T>(
         .await?
 }
 
-/// The path of a snapshot, which is downloaded first if it is in a second location.
+/// The path of a snapshot, which is downloaded first if it is in an off-site location.
 async fn on_controller(call: &EtcdCall<'_>, name: &str) -> Result<PathBuf, TaskFailure> {
     let context = super::context(call);
     let (Some((place, file)), Some(cluster)) = (backups::remote(name), Cluster::of(&context, call.host))

@@ -36,7 +36,7 @@ pub(super) fn check(session: &EtcdSession<'_>, facts: &Facts, plan: &Plan) -> Re
     });
     if removes && checkout.generation.guards_removal && flag(scope, "etcd_safeguard") {
         return refuse(
-            "in this release of Pigsty, etcd_safeguard forbids the removal of a member. Nothing was changed. To remove it \
+            "in this version of Pigsty, etcd_safeguard forbids the removal of a member. Nothing was changed. To remove it \
              all the same: -e etcd_safeguard=false"
                 .into(),
         );

@@ -165,7 +165,7 @@ impl OperationRequest {
             }
             &Self::Upgrade { downgrade, .. } => Request::Upgrade {
                 hosts,
-                to: release.ok_or_else(|| refused("set the new release: -e etcd_version=3.5 (or 3.5.16)"))?,
+                to: release.ok_or_else(|| refused("set the new version: -e etcd_version=3.5 (or 3.5.16)"))?,
                 downgrade,
             },
             Self::Migrate { from, to, by, .. } => Request::Migrate {

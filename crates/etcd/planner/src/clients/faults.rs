@@ -219,7 +219,7 @@ pub enum Fault {
     #[error("Patroni of PostgreSQL cluster {0} uses etcd's v2 API, which etcd 3.6 no longer has")]
     OldApi(String),
     #[error(
-        "Patroni of PostgreSQL cluster {0} does not recognize an expired login with this release of etcd, so its primary \
+        "Patroni of PostgreSQL cluster {0} does not recognize an expired login with this version of etcd, so its primary \
          may step down if a member fails: upgrade Patroni to 4.1.1 or later"
     )]
     OldPatroni(String),

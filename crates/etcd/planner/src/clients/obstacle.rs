@@ -43,7 +43,7 @@ pub enum Obstacle {
     )]
     NeedlessLogin,
     #[error(
-        "it asks for the member list before it logs in, which this release of etcd refuses: upgrade Patroni to {}",
+        "it asks for the member list before it logs in, which this version of etcd refuses: upgrade Patroni to {}",
         Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
     )]
     ListsBeforeLogin,

@@ -49,7 +49,7 @@ pub enum Refusal {
          not start again. First upgrade Patroni to {}{}", .hosts.join(", "),
         Behaviour::PATRONI_LOGS_IN_FIRST.first_releases(),
         if .release.patch.is_some() { String::new() } else {
-            format!(". If you install a release before {}, give its full number", Behaviour::LIST_NEEDS_LOGIN.first_releases())
+            format!(". If you install a version before {}, give its full number", Behaviour::LIST_NEEDS_LOGIN.first_releases())
         }
     )]
     LocksOut { release: Release, hosts: Vec<String> },
@@ -92,7 +92,7 @@ pub enum Refusal {
     PrefixTaken { prefix: String, leader: String },
     #[error(
         "vip-manager on {0} is older than 2.0 and reads only keys of the v2 API, so the virtual IP would be lost. \
-         Install a release that asks Patroni instead (`dcs-type: patroni`), or stop it and move the address yourself"
+         Install a version that asks Patroni instead (`dcs-type: patroni`), or stop it and move the address yourself"
     )]
     OldVipManager(String),
 }
@@ -178,7 +178,7 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
             Some(fault.to_string())
         }
         Fault::Unlisted(_) if needs_login => Some(format!(
-            "{fault}. With etcd {release}, it may not start again unless its release is {}, or a later one",
+            "{fault}. With etcd {release}, it may not start again unless its version is {}, or a later one",
             Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
         )),
         _ => None,

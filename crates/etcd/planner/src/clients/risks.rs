@@ -71,7 +71,7 @@ impl Risk {
             }
             Self::Asynchronous { is_ours: true, .. }
             | Self::RetakesLeader { is_ours: true, .. }
-            | Self::MissesFailover { is_ours: true, .. } => "with the roles of this release".to_owned(),
+            | Self::MissesFailover { is_ours: true, .. } => "with the roles of this version".to_owned(),
             Self::MissesFailover { is_ours: false, .. } => {
                 format!("upgrade it to {} or later", Behaviour::VIP_READS_AGAIN.first_releases())
             }

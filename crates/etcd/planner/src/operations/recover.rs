@@ -277,10 +277,10 @@ fn salvage_lines(state: &State<'_>, host: &Host<'_>, salvage: &Salvage) -> Vec<S
     let with_log =
         |store: &str| format!("{store} at revision {revision}, and {replayed} later entries of its log");
     let from = match source {
-        SalvageSource::Store => with_log("its store"),
-        SalvageSource::PreviousStore => with_log("the previous state of its store"),
-        SalvageSource::Pages => with_log("the readable pages of its store"),
-        SalvageSource::Base => with_log("a copy of the store"),
+        SalvageSource::Store => with_log("its database"),
+        SalvageSource::PreviousStore => with_log("the previous state of its database"),
+        SalvageSource::Pages => with_log("the readable pages of its database"),
+        SalvageSource::Base => with_log("a copy of the database"),
         SalvageSource::Log => format!("the first {replayed} entries of its log"),
     };
     let loss = match lost {
@@ -294,7 +294,7 @@ fn salvage_lines(state: &State<'_>, host: &Host<'_>, salvage: &Salvage) -> Vec<S
         loss,
     ];
     if salvage.doubts.is_end_unchecked {
-        lines.push("the log does not show whether the store has all of its last writes".to_owned());
+        lines.push("the log does not show whether the database has all of its last writes".to_owned());
     }
     let warnings = salvage.doubts.warnings(data);
     lines.extend(warnings.iter().map(|warning| format!("WARNING: {warning}")));
@@ -314,7 +314,7 @@ pub(crate) fn survey(state: &State<'_>) -> Vec<String> {
 format!("WARNING: it may run, and may have a member with newer data, but could not be examined: {why}")
 }),
             Data::StoreOnly if host.salvage().is_some() => {
-                "a store, but no log; if a disk is missing, mount it first".to_owned()
+                "a database, but no log; if a disk is missing, mount it first".to_owned()
             }
             Data::Missing | Data::Blank | Data::StoreOnly if !host.runtime().has_host() => "no data on its volume".to_owned(),
             Data::Missing | Data::Blank | Data::StoreOnly => {

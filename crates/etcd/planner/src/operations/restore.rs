@@ -70,7 +70,7 @@ impl fmt::Display for RestoreRefusal {
             ),
             Self::MixedSources { official, others, saved_by } => format!(
                 "there is an official release of etcd on {}, but {} would get the package, since the inventory does \
-                 not set etcd_version. Set the same release for all members: -e etcd_source=release -e \
+                 not set etcd_version. Set the same version for all members: -e etcd_source=release -e \
                  etcd_version={}",
                 official.join(", "),
                 others.join(", "),

@@ -37,11 +37,11 @@ impl fmt::Display for UpgradeRefusal {
                 "etcd_keep is on for {host}, so its unit is not changed, and would not start the programs of an \
                  official release. Use etcd_source: package, also if you install the program yourself"
             ),
-            Self::ByKubeadm => "kubeadm sets the release of static pods: run kubeadm upgrade node".to_owned(),
-            Self::NoImage => "set the image of the new release: -e etcd_image=NAME:TAG".to_owned(),
+            Self::ByKubeadm => "kubeadm sets the version of static pods: run kubeadm upgrade node".to_owned(),
+            Self::NoImage => "set the image of the new version: -e etcd_image=NAME:TAG".to_owned(),
             Self::HasLearner(member) => format!("{member} is a learner: promote or remove it first"),
             Self::SkipsRelease { from, to } => {
-                format!("from 3.{from} to 3.{to} is more than one minor release: upgrade to 3.{} first", from + 1)
+                format!("from 3.{from} to 3.{to} is more than one minor version: upgrade to 3.{} first", from + 1)
             }
             Self::DowngradeNotAsked { from, to } => format!(
                 "the cluster already runs 3.{from}, and etcd can be downgraded to 3.{to} without an outage. To do so: {}",
@@ -50,10 +50,10 @@ impl fmt::Display for UpgradeRefusal {
             Self::NoDowngrade { from, to } => format!(
                 "the cluster already runs 3.{from}, and etcd cannot be downgraded to 3.{to}, which cannot read the \
                  newer data. Instead, restore a snapshot from before the upgrade, on hosts with the packages of \
-                 3.{to}; all later writes are lost. `quorate backups` lists the snapshots with their releases"
+                 3.{to}; all later writes are lost. `quorate backups` lists the snapshots with their versions"
             ),
             Self::Corrupts(release) => {
-                format!("etcd {release} can corrupt data in a crash, as all releases from 3.5.0 to 3.5.2: use a later 3.5")
+                format!("etcd {release} can corrupt data in a crash, as all versions from 3.5.0 to 3.5.2: use a later 3.5")
             }
             Self::PatchFirst { runs, needed, from_packages } => format!(
                 "an upgrade from {runs} to 3.{} is not safe, only from {needed} and later. Upgrade to the newest 3.{} \
@@ -64,12 +64,12 @@ impl fmt::Display for UpgradeRefusal {
             ),
             Self::NotOffered { host, has, wanted, image: None } => format!(
                 "{host} has etcd {has}, not {wanted}, which its package repositories do not have. This member was not \
-                 restarted. Set etcd_debs to the packages of that release, or use an official release with \
+                 restarted. Set etcd_debs to the packages of that version, or use an official release with \
                  etcd_source: release"
             ),
             Self::NotOffered { host, has, wanted, image: Some(image) } => format!(
                 "{host} would run etcd {has}, not {wanted}, which the image {image} does not have. Set etcd_image to \
-                 an image of that release"
+                 an image of that version"
             ),
             Self::NotInstalled { host, has, wanted } => format!(
                 "the unit on {host} would start etcd {has}, not {wanted}. This member was not restarted. If packages have \
@@ -78,7 +78,7 @@ impl fmt::Display for UpgradeRefusal {
             ),
             Self::SettingsFirst { host, to, changes } => {
                 let old: Vec<&str> = changes.iter().filter(|it| it.value.is_empty()).map(|it| it.name.as_str()).collect();
-                let then = if old.len() < changes.len() { "Give them the names of that release" } else { "Remove them" };
+                let then = if old.len() < changes.len() { "Give them the names of that version" } else { "Remove them" };
                 format!("{host} has settings that etcd 3.{to} does not read: {}. {then}, and run this command again", old.join(", "))
             }
             Self::StillRuns { host, runs } => format!(

@@ -243,7 +243,7 @@ pub(crate) struct World {
     pub(crate) violations: Vec<String>,
     pub(crate) snapshot: Option<crate::restore::Saved>,
     pub(crate) circumstances: quorate_planner::Circumstances,
-    /// The snapshot in the second location, or why that cannot be listed.
+    /// The snapshot in the off-site location, or why that cannot be listed.
     pub(crate) copy: Option<Result<String, String>>,
     pub(crate) evidence: quorate_planner::Evidence,
     /// `etcd_cluster` has a typo.

@@ -274,10 +274,10 @@ impl World {
         if oldest
             .is_some_and(|oldest| minor(new) > oldest + 1 || minor(new) < oldest && self.downgrade.is_none())
         {
-            self.violations.push(format!("h{host} starts with a release that the cluster does not accept"));
+            self.violations.push(format!("h{host} starts with a version that the cluster does not accept"));
         }
         if minor(new) >= 7 && self.hosts[host].replays_v2 {
-            self.violations.push(format!("h{host} starts with a release that cannot read its log"));
+            self.violations.push(format!("h{host} starts with a version that cannot read its log"));
         }
         self.hosts[host].release = new;
         if self.members().iter().all(|it| Some(minor(self.hosts[it.host].release)) == self.downgrade) {
@@ -326,7 +326,7 @@ impl World {
             disk.force(Peer { id: disk.member, host, address: it.address, learner: false }, disk.commit);
         }
         if it.low_quota && !std::mem::replace(&mut self.no_space, true) && served {
-            self.violations.push(format!("h{host} starts with a quota below the size of its store"));
+            self.violations.push(format!("h{host} starts with a quota below the size of its database"));
         }
     }
 

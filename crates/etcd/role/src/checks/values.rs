@@ -185,7 +185,7 @@ fn separate_log(vars: &Vars<'_>) -> Result<Option<String>> {
 fn source(vars: &Vars<'_>) -> Result<Option<String>> {
     Ok(match vars.text("etcd_source")?.as_str() {
         "release" if vars.text("etcd_version")?.is_empty() => {
-            Some("etcd_version is not set, and `etcd_source: release` needs it: set it to a release such as 3.6.14".into())
+            Some("etcd_version is not set, and `etcd_source: release` needs it: set it to a version such as 3.6.14".into())
         }
         "file" if vars.texts("etcd_files")?.is_empty() => Some(
             "etcd_files is not set, and `etcd_source: file` needs it: set it to a list of tarballs such as \

@@ -10,7 +10,7 @@
 
 - ansible.builtin.import_tasks: ../../install.yml
   vars:
-    etcd_is_purged: true    # the restored data is created and read with the release in etcd_version
+    etcd_is_purged: true    # the restored data is created and read with the version in etcd_version
   when: not etcd_adopted
 
 - ansible.builtin.import_tasks: ../../dir.yml

@@ -1,7 +1,7 @@
 - ansible.builtin.include_tasks: ../../postgres/stopped.yml
 
 # With the initial corruption check, members that start together wait 7 s for each other's hash, and then compare nothing. So they
-# start in turn, unless reading the store takes longer than that.
+# start in turn, unless reading the database takes longer than that.
 - name: Start the members in turn
   ansible.builtin.include_tasks: start_in_turn.yml
   loop: "{{ etcd_here[:-1] }}"

@@ -2,8 +2,8 @@
 
 - when: not etcd_adopted
   block:
-    # It may be older than the release that runs now, and have other names for the corruption checks.
-    - name: Get the release that starts with the restored data
+    # It may be older than the version that runs now, and have other names for the corruption checks.
+    - name: Get the version that starts with the restored data
       etcd_release_facts:
         process: "{{ etcd_process }}"
         program: "{{ etcd_program }}"

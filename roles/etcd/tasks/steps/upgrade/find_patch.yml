@@ -1,4 +1,4 @@
-# Finds the newest patch release in the packages, for a member that runs an older one of the same minor release.
+# Finds the newest patch version in the packages, for a member that runs an older one of the same minor version.
 - name: Copy the packages
   ansible.builtin.copy:
     src: "{{ item }}"
@@ -14,11 +14,11 @@
   failed_when: false    # without a network, the old index is used
   when: etcd_debs | length == 0 and not etcd_by_dnf    # dnf updates an old index by itself
 
-- name: Get the release of the packages
+- name: Get the version of the packages
   etcd_release_facts:
     candidate: "{{ etcd_do.upgrade.candidate }}"
   register: etcd_candidate
 
-- name: Record the newest release
+- name: Record the newest version
   ansible.builtin.set_fact:
     etcd_newest: "{{ etcd_candidate.offered }}"

@@ -1,4 +1,4 @@
-- name: Try the new release with a copy of the data
+- name: Try the new version with a copy of the data
   etcd_trial:
     process: "{{ etcd_process }}"
     data: "{{ etcd_data }}"
@@ -7,18 +7,18 @@
   register: etcd_trial
   when: not ansible_check_mode
 
-- name: Check that the new release starts
+- name: Check that the new version starts
   ansible.builtin.assert:
     that: etcd_trial.refusal | default('') == ''
     fail_msg: >-
       {{ inventory_hostname }}: etcd {{ etcd_version }} does not start with the member's settings and a copy of its data: {{ etcd_trial.refusal | default('') }}.
-      The member keeps running with its old release. `{{ lookup('quorate.command', 'doctor') }}` shows whether it would start again, and what makes it so
+      The member keeps running with its old version. `{{ lookup('quorate.command', 'doctor') }}` shows whether it would start again, and what makes it so
     quiet: true
 
-# Only now that the planner has checked the installed release: until then, a host that reboots starts its old one.
+# Only now that the planner has checked the installed version: until then, a host that reboots starts its old one.
 - when: etcd_runner.is_unit and not etcd_keep | bool
   block:
-    - name: Use the programs of the new release
+    - name: Use the programs of the new version
       ansible.builtin.set_fact:
         etcd_program: "{{ etcd_do.upgrade.program }}"
 
@@ -27,7 +27,7 @@
     - ansible.builtin.include_tasks: ../../packaged.yml
       when: etcd_source == 'package' and etcd_program_there == etcd_released_program
 
-# The corruption checks, and settings in etcd_extra_config, may have other names in the new release.
+# The corruption checks, and settings in etcd_extra_config, may have other names in the new version.
 - ansible.builtin.include_tasks: ../../conf.yml
   vars:
     etcd_init: existing

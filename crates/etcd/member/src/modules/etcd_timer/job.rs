@@ -121,7 +121,7 @@ impl<'a> Run<'a> {
         task(&work).and(fs::remove_dir_all(&work))
     }
 
-    /// If the second location cannot be listed, the copy reports why.
+    /// If the off-site location cannot be listed, the copy reports why.
     fn catalogue(&self) -> Catalogue {
         let there = self.second.as_ref().and_then(|second| second.read_newest(&self.owner.name, RECENT).ok());
         Catalogue::read(self.folder, self.owner.clone(), &there.unwrap_or_default())

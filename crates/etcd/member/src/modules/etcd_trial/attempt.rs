@@ -77,7 +77,7 @@ impl Attempt<'_> {
         let release = printed.lines().find_map(|line| line.strip_prefix("etcd Version:"));
         release
             .map(|release| release.trim().to_owned())
-            .ok_or_else(|| "its program prints no release".to_owned())
+            .ok_or_else(|| "its program prints no version".to_owned())
     }
 
     /// What the program prints for `--version` after these flags.

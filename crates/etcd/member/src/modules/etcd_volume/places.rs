@@ -127,7 +127,7 @@ impl Places {
                 if flock(&store, FlockOperation::NonBlockingLockShared)
                     == Err(rustix::io::Errno::WOULDBLOCK) =>
             {
-                Err(io::Error::other("a process still uses the store"))
+                Err(io::Error::other("a process still uses the database"))
             }
             _ => Ok(()),
         }

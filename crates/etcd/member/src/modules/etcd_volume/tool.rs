@@ -66,7 +66,7 @@ impl<'a> Tool<'a> {
             })
         };
         work(&Tool::find(ctx, Source::Host, "").ok().filter(is_of_release).ok_or_else(|| {
-            Failure::new(format!("neither ctr nor podman nor docker has the image {image}: pull it, or install etcdutl of its release"))
+            Failure::new(format!("neither ctr nor podman nor docker has the image {image}: pull it, or install etcdutl of its version"))
         })?)
     }
 
@@ -80,7 +80,7 @@ impl<'a> Tool<'a> {
         };
         ["etcdutl", "etcdctl"].into_iter().find_map(able).ok_or_else(|| {
             let place = if image.is_empty() { "the member".to_owned() } else { format!("the image {image}") };
-            Failure::new(format!("{place} has no etcdutl that runs, and no etcdctl that can restore: add the etcdutl of etcd's release"))
+            Failure::new(format!("{place} has no etcdutl that runs, and no etcdctl that can restore: add the etcdutl of etcd's version"))
         })
     }
 
