@@ -291,6 +291,22 @@ fn finished_command_without_a_result_is_refused() {
     }
 }
 
+#[test]
+fn random_fact_is_refused_and_a_repeatable_one_is_set_again() {
+    for (value, status) in [
+        ("lookup('password', '/dev/null')", 7),
+        ("1000000 | random", 7),
+        ("lookup('community.general.random_string')", 7),
+        ("lookup('password', 'kept')", 0),
+        ("1000000 | random(seed=inventory_hostname)", 0),
+    ] {
+        let (_, after, second) = resume_after(&format!("set_fact: {{word: \"{{{{ {value} }}}}\"}}"), |_| ());
+        let text = printed(&second);
+        assert_eq!((after.is_empty(), second.status.code()), (status == 7, Some(status)), "{value}: {text}");
+        assert_eq!(text.contains("has set a random value"), status == 7, "{value}: {text}");
+    }
+}
+
 /// The journal has nothing of the command: only the host knows that it runs, and then that it has finished.
 #[test]
 fn command_that_outlives_the_controller_is_not_started_again() {

@@ -13,7 +13,7 @@
           ansible.builtin.systemd_service:
             daemon_reload: true
 
-        - name: Start the clients on {{ etcd_drain.host }}
+        - name: Start PostgreSQL and its services on {{ etcd_drain.host }}
           ansible.builtin.systemd_service:
             name: "{{ item }}"
             state: started

@@ -43,7 +43,7 @@
         daemon_reload: true
 
     # Before any pause, in which Patroni would leave PostgreSQL running.
-    - name: Stop the clients on {{ etcd_drain.host }}
+    - name: Stop PostgreSQL and its services on {{ etcd_drain.host }}
       ansible.builtin.systemd_service:
         name: "{{ item }}"
         state: stopped

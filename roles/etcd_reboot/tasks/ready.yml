@@ -1,4 +1,4 @@
-- name: Wait until the clients work
+- name: Wait until PostgreSQL works
   etcd_client_plan:
     request: ready
     cluster: "{{ item.name }}"

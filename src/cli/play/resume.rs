@@ -147,11 +147,12 @@ fn move_here(plan: &mut Plan) {
     let there = std::mem::replace(dir, here.display().to_string());
     forecast::compare_as_if_in(dir, &there);
     // the playbooks of the program are in the user's cache, which may be below that folder
-    let is_shipped = |path: &str| path.contains("/quorate-shipped-");
-    let moved = |path: &str| match Path::new(path).strip_prefix(&there) {
-        Ok(below) if !is_shipped(path) => here.join(below).components().as_path().display().to_string(),
-        _ => path.to_owned(),
-    };
+    let moved =
+        |path: &str| match (quorate_vars::shipped::own_copy(path), Path::new(path).strip_prefix(&there)) {
+            (Some(own), _) => own,
+            (None, Ok(below)) => here.join(below).components().as_path().display().to_string(),
+            _ => path.to_owned(),
+        };
     plan.inputs =
         std::mem::take(&mut plan.inputs).into_iter().map(|(path, digest)| (moved(&path), digest)).collect();
     let places = plan.items.iter_mut().map(|item| &mut item.key.place);

@@ -12,6 +12,7 @@ use quorate_store::keys::Keys;
 use quorate_vault::VaultSecrets;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 use zeroize::Zeroizing;
 
 const FILES: &str = "files";
@@ -35,6 +36,8 @@ pub(super) fn pack(tool: &Tool, given: &PasswordArgs, with: &EncryptArgs) -> Res
         let packed = open(&secrets)?;
         dropped = keys.add_from(&packed, |name| !folders.iter().any(|(folder, _)| name.starts_with(folder)));
         if keys == packed {
+            // without the password, `status` compares the times
+            set_modified(Path::new(VAULT), SystemTime::now()).map_err(failed)?;
             display::out(&format!("{VAULT} already has the present keys and passwords"));
             return Ok(());
         }
@@ -72,10 +75,20 @@ pub(super) fn unpack(tool: &Tool, given: &PasswordArgs) -> Result<(), CommandErr
         )));
     }
 
-    let count = crate::cli::check::count(keys.missing(&folders).len(), "file");
-    keys.unpack(&folders).map_err(|error| CommandError::start(format!("cannot unpack {VAULT}: {error}")))?;
-    display::out(&format!("unpacked {count} of {VAULT}"));
+    let missing = keys.missing(&folders);
+    let unpack = || {
+        keys.unpack(&folders)?;
+        // `status` would take newer files for some that the vault lacks
+        let packed_at = Path::new(VAULT).metadata()?.modified()?;
+        missing.iter().try_for_each(|(path, _)| set_modified(path, packed_at))
+    };
+    unpack().map_err(|error| CommandError::start(format!("cannot unpack {VAULT}: {error}")))?;
+    display::out(&format!("unpacked {} of {VAULT}", crate::cli::check::count(missing.len(), "file")));
     Ok(())
+}
+
+fn set_modified(path: &Path, time: SystemTime) -> std::io::Result<()> {
+    std::fs::File::open(path)?.set_modified(time)
 }
 
 fn open(secrets: &VaultSecrets) -> Result<Keys, CommandError> {

@@ -475,6 +475,17 @@ impl Forecast {
         known.steps.push((absence, voters));
     }
 
+    /// Records that the member which the plan has stopped on this host starts again. Check mode finds it running, so no task
+    /// shows that.
+    pub fn record_return(&self, host: &str) {
+        let inner = &mut *self.inner();
+        let last_steps = inner.clusters.values_mut().filter_map(|cluster| cluster.steps.last_mut());
+        for (absence, _) in last_steps.filter(|(it, _)| it.host == host && !it.comes_back) {
+            absence.comes_back = true;
+            inner.turns.push((host.to_owned(), effects::Turn::Start));
+        }
+    }
+
     /// Returns the clusters with the planned steps that stop their members.
     pub fn clusters(&self) -> Vec<ClusterForecast> {
         self.inner().clusters.values().cloned().collect()

@@ -829,7 +829,10 @@ pub fn without_parts(text: &str) -> Cow<'_, str> {
     if text.len() > MAX_MARKED {
         return shown;
     }
-    let is_part = |word: &&str| word.len() >= 4 && MASKED.has_part(word) && !is_host(word, &(0..word.len()));
+    // The search for a part goes through all secrets, so it leaves out what is masked already.
+    let is_part = |word: &&str| {
+        word.len() >= 4 && shown.contains(word) && MASKED.has_part(word) && !is_host(word, &(0..word.len()))
+    };
     let parts: BTreeSet<&str> = named::words(text).filter(is_part).chain(beside::values(text)).collect();
     // The longest of those that start with the same letters comes first.
     for part in parts.into_iter().rev().filter(|part| !part.is_empty()) {

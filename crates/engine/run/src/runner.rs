@@ -10,7 +10,7 @@ use super::machines::Machines;
 use super::schedule::{Rules, Schedule};
 use crate::compile::{CompiledPlay, PlayCompiler, batch_sizes, in_order, name_of};
 use quorate_playbook::diag::Diag;
-use quorate_playbook::playbook::{InheritedKeyword, Play};
+use quorate_playbook::playbook::{InheritedKeyword, Play, TaskEntry};
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::{Barrier, Program, StepContext, StepId, TagFilter};
 use quorate_report::{Event, Recap};
@@ -204,8 +204,7 @@ impl Runner {
         let named = self.run.supervisor.in_service(&self.run, &vars, named).await?;
         let matched = in_order(play, &scope, named.clone())?;
         let name = name_of(play, &scope);
-        *self.run.shared.written_play.lock().unwrap_or_else(std::sync::PoisonError::into_inner) =
-            quorate_value::dict! {"hosts" => play.hosts.clone(), "vars" => Value::Dict(vars.vars.clone())};
+        *self.written_play() = written(play, &vars, &named);
         if let Some(journal) = self.run.journal.get() {
             journal.play(self.number, &name);
         }
@@ -238,6 +237,7 @@ impl Runner {
             if let Some(running) = self.run.running.get() {
                 running.batch(batch.len());
             }
+            self.written_play().insert("batch", host_list(&batch));
             self.run.emit(Event::PlayStarted { name: name.clone(), check });
             // all hosts have failed before
             if batch.is_empty() {
@@ -261,6 +261,10 @@ impl Runner {
             }
         }
         Ok(false)
+    }
+
+    fn written_play(&self) -> std::sync::MutexGuard<'_, Dict> {
+        self.run.shared.written_play.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs a batch of hosts. Returns whether the run ends after it.
@@ -392,4 +396,25 @@ fn max_fail_percentage(play: &Play, scope: &TaskScope) -> Result<Option<f64>, Di
     let text = str_of(&value);
     let number = text.trim().trim_end_matches('%').parse::<f64>();
     number.map(Some).map_err(|_| Diag::error("E0204", format!("`{text}` is not a percentage")).at(span))
+}
+
+/// What callbacks in Python can ask a play, before its first batch.
+fn written(play: &Play, vars: &PlayVars, hosts: &[Arc<str>]) -> Dict {
+    // ansible-core makes one block of the tasks between two blocks
+    let is_block = |entry: &TaskEntry| matches!(entry, TaskEntry::Block(_));
+    let blocks = [&play.pre_tasks, &play.tasks, &play.post_tasks]
+        .into_iter()
+        .flat_map(|entries| entries.chunk_by(|one, next| !is_block(one) && !is_block(next)))
+        .map(|entries| match entries {
+            [TaskEntry::Block(block)] => block.body.len() + block.rescue.len() + block.always.len(),
+            tasks => tasks.len(),
+        });
+    quorate_value::dict! {
+        "hosts" => play.hosts.clone(), "vars" => Value::Dict(vars.vars.clone()), "all" => host_list(hosts),
+        "batch" => host_list(&[]), "blocks" => blocks.map(Value::from).collect::<Value>(),
+    }
+}
+
+fn host_list(hosts: &[Arc<str>]) -> Value {
+    hosts.iter().map(|host| Value::from(&**host)).collect()
 }

@@ -230,6 +230,13 @@ impl<'a> Vm<'a> {
         self.end_trace();
     }
 
+    /// A generator whose values differ in each rendering.
+    pub(crate) fn unseeded_random(&self) -> crate::random::Random {
+        self.record_impure_read();
+        self.ctx.world.note_random_value();
+        crate::random::Random::unpredictable()
+    }
+
     /// Runs `work`. Meanwhile, `raises_undefined` determines whether reading an undefined element is an error.
     pub(crate) fn raising_undefined<T>(&self, raises_undefined: bool, work: impl FnOnce() -> T) -> T {
         let before = self.raises_undefined.replace(raises_undefined);

@@ -170,6 +170,9 @@ pub trait Surroundings {
         false
     }
 
+    /// Called if the rendering draws a random value that has no seed.
+    fn note_random_value(&self) {}
+
     /// Called for each round of a loop. An error ends a rendering that is about to exhaust the memory.
     fn check_memory(&self) -> Result<()> {
         Ok(())

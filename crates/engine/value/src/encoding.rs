@@ -59,6 +59,11 @@ pub enum NotText {
     },
 }
 
+/// Whether the bytes begin with the byte-order mark of UTF-16.
+pub fn is_utf16(bytes: &[u8]) -> bool {
+    encoding_rs::Encoding::for_bom(bytes).is_some_and(|(encoding, _)| encoding != encoding_rs::UTF_8)
+}
+
 /// The lines of a text, without their ends: LF, CR LF or CR.
 pub fn lines(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = text;

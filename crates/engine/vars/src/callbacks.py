@@ -54,12 +54,13 @@ def copy_of(data: Any) -> Any:
 
 
 def play_of(data: Data, extra: Data) -> Named:
-    known = {**data["vars"], **extra}
+    known = {**data["vars"], **extra, "ansible_play_hosts_all": data["all"], "ansible_play_batch": data["batch"]}
     manager = SimpleNamespace(extra_vars=extra, _extra_vars=extra, get_vars=lambda *_, **__: {**known, "vars": known})
     files = SimpleNamespace(_FILE_CACHE={os.path.abspath(path): None for path in data["files"] if os.path.isfile(path)})
     return Named(
         name=data["name"], title=data["name"], path="", _uuid=str(uuid.uuid4()), hosts=data["hosts"], vars=data["vars"], tags=[],
         check_mode=data["check"], strategy="linear", _loader=files, _variable_manager=manager, get_variable_manager=lambda: manager,
+        get_tasks=lambda: [[Named() for _ in range(size)] for size in data["blocks"]],
     )
 
 

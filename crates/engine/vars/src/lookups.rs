@@ -52,6 +52,9 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         "lines" => lines(call),
         "inventory_hostnames" => inventory_hostnames(scope, call),
         "password" => each(call, |term| {
+            if super::password::is_new_each_time(call, term) {
+                scope.note_random_value();
+            }
             let base = &scope.shared.options.playbook_dir;
             super::password::lookup(call, term, base, scope.is_of_quorate(), |path| read(scope, path))
                 .inspect(|_| super::keep_out_of_git(scope))
@@ -61,7 +64,10 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
         "config" => configs(scope, call),
         "url" => url::url(scope, call, caller),
         "filetree" | "community.general.filetree" => filetree::filetree(scope, call),
-        "community.general.random_string" => random_string::random_string(call),
+        "community.general.random_string" => {
+            scope.note_random_value();
+            random_string::random_string(call)
+        }
         _ => return in_python(scope, call, caller),
     })
 }
@@ -70,7 +76,9 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
 fn in_python(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
     let plugins = &scope.shared.plugins;
     if !plugins.has("lookup", &call.name) {
-        return None;
+        let file = plugins.own.file("lookup", &call.name)?;
+        let why = super::bridge::import_error(&file)?;
+        return Some(Err(failed(call, format!("{} cannot be loaded: {why}", file.display()))));
     }
     if scope.view.as_ref().is_some_and(|view| view.before_world()) {
         return Some(Ok(Vec::new()));

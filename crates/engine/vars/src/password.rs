@@ -15,6 +15,13 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
+const NO_FILE: &str = "/dev/null";
+
+/// Whether the lookup gives another password each time: it has neither a file nor a seed.
+pub(super) fn is_new_each_time(call: &LookupCall, term: &str) -> bool {
+    options_of(call, term).is_ok_and(|options| options.path == NO_FILE && options.seed.is_none())
+}
+
 /// The options of the lookup: the path, and how to generate the password.
 #[derive(Debug, PartialEq)]
 struct PasswordOptions {
@@ -35,7 +42,7 @@ pub(super) fn lookup(
     read: impl Fn(&Path) -> Result<Str>,
 ) -> Result<Value> {
     let options = options_of(call, term)?;
-    if options.path == "/dev/null" {
+    if options.path == NO_FILE {
         return password_or_hash(
             &options,
             &StoredPassword { password: generate(&options)?, salt: None, ident: None },

@@ -81,6 +81,10 @@ impl Surroundings for Controller<'_> {
         self.scope.earlier_results.as_deref().filter(|_| !self.is_trial)
     }
 
+    fn note_random_value(&self) {
+        self.scope.note_random_value();
+    }
+
     fn joins_later(&self, base: &Value, more: &Value) -> bool {
         let is_same = match (self.base, base) {
             (Some(Value::List(own)), Value::List(items)) => Arc::ptr_eq(own, items),

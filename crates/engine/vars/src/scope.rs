@@ -417,6 +417,10 @@ impl TaskScope {
         self.view.iter().for_each(|view| view.before_files());
     }
 
+    pub(super) fn note_random_value(&self) {
+        self.view.iter().for_each(|view| view.note_random_value());
+    }
+
     fn hides(&self, name: &str) -> bool {
         self.view.as_ref().is_some_and(|view| view.hides(name))
     }

@@ -49,6 +49,12 @@ pub fn is_of_another_release(path: &Path) -> bool {
     names.any(|name| name.strip_prefix("quorate-shipped-").is_some_and(|hash| hash != HASH))
 }
 
+/// For a path into the files that another user has unpacked with this program: the same file of this user.
+pub fn own_copy(path: &str) -> Option<String> {
+    let (_, below) = path.split_once(&format!("/quorate-shipped-{HASH}/"))?;
+    Some(folder().ok()?.join(below).display().to_string())
+}
+
 /// Quorate's folder in the user's cache.
 pub fn cache() -> PathBuf {
     let cache =

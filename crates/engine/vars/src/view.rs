@@ -72,6 +72,8 @@ pub struct TaskView {
     needs_others: AtomicBool,
     /// Whether the task, or an item of its loop, ran a lookup that reads the world.
     reads_world: Arc<AtomicBool>,
+    /// Whether a template has drawn a random value that another run would not get.
+    has_random_value: AtomicBool,
     /// `None` if hosts never wait for each other: reads then get the newest values.
     position: Option<Position>,
 }
@@ -85,6 +87,7 @@ impl TaskView {
             too_early: AtomicBool::new(false),
             needs_others: AtomicBool::new(false),
             reads_world: Arc::default(),
+            has_random_value: AtomicBool::new(false),
             position,
         }
     }
@@ -130,6 +133,15 @@ impl TaskView {
     /// Whether state was read that is certain only at the task's own turn.
     pub fn was_too_early(&self) -> bool {
         self.too_early.load(Ordering::Acquire)
+    }
+
+    pub(super) fn note_random_value(&self) {
+        self.has_random_value.store(true, Ordering::Release);
+    }
+
+    /// Whether a template has drawn a random value that another run would not get.
+    pub fn has_random_value(&self) -> bool {
+        self.has_random_value.load(Ordering::Acquire)
     }
 
     /// Whether other hosts' state was read too early.

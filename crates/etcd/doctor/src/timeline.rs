@@ -187,13 +187,15 @@ fn items(cluster: &Cluster, past: &Past) -> Vec<Item> {
             if event.kind == Kind::LostPeer && events().any(is_other_loss) {
                 continue;
             }
-            // It is about the member that is missed. One that has been removed since is of no interest.
+            // It is about the member that is missed. Of one that has been replaced or removed since, only the ID is left.
             if event.kind == Kind::LostPeer {
                 let mut members = cluster.facts.cluster.members.iter();
                 let is_meant = |id: String| id.trim_start_matches('0') == event.detail;
-                let Some(member) = members.find(|it| is_meant(it.id.to_string())) else { continue };
-                (item.hosts, item.detail) =
-                    (vec![member.host.clone().unwrap_or_else(|| member.name.clone())], String::new());
+                let name = members.find(|it| is_meant(it.id.to_string())).map_or_else(
+                    || format!("the former member {}", event.detail),
+                    |member| member.host.clone().unwrap_or_else(|| member.name.clone()),
+                );
+                (item.hosts, item.detail) = (vec![name], String::new());
             }
             all.push(item);
         }
@@ -201,10 +203,9 @@ fn items(cluster: &Cluster, past: &Past) -> Vec<Item> {
 
     for Promotion { at, scope, host } in &past.promotions {
         let item = Item { scope: scope.clone(), ..Item::new(*at, Program::Patroni, Kind::Promotion, host) };
-        if !all
-            .iter()
-            .any(|it| it.kind == Kind::Promotion && it.scope == *scope && it.is_near(&item, 2.0 * NEAR))
-        {
+        // A promotion of another host shortly before or after it is another one.
+        let is_same = |it: &Item| it.is_near(&item, if it.hosts == item.hosts { 2.0 * NEAR } else { 10.0 });
+        if !all.iter().any(|it| it.kind == Kind::Promotion && it.scope == *scope && is_same(it)) {
             all.push(item);
         }
     }

@@ -207,6 +207,45 @@ fn check(edits: &[Edit], folder: &Path) {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
+#[test]
+fn a_file_in_utf16_is_refused() {
+    let folder = folder_with_programs();
+    // these modules edit it as bytes, as in ansible-core, or leave that to another program
+    let is_left_out = |edit: &Edit| {
+        matches!(edit.module, "replace" | "lineinfile" | "blockinfile" | "git_config" | "git")
+            || !edit.args.contains("DIR")
+    };
+    for edit in EDITS.iter().filter(|edit| !is_left_out(edit)) {
+        let path = folder.path().join(edit.file);
+        let bytes: Vec<u8> =
+            format!("\u{feff}{}\r\n", edit.own.0).encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&path, &bytes).unwrap();
+        let result = run(edit.module, edit.args, folder.path());
+        let message = result.get("msg").and_then(Value::as_str).unwrap_or_default();
+        assert!(is_set(&result, "failed") && message.contains("UTF-16"), "{}: {result:?}", edit.module);
+        assert_eq!(std::fs::read(&path).unwrap(), bytes, "{}", edit.module);
+    }
+}
+
+/// The expected texts are those of ansible-core 2.19.
+#[test]
+fn blockinfile_ends_a_line_at_a_lone_carriage_return() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("f");
+    for (before, after) in [
+        ("a\rb\r\nc\r", "a\r\nBEGIN\nnew\nEND\nb\r\nc\r"),
+        ("a\rBEGIN\nold\nEND\n", "a\r\nBEGIN\nnew\nEND\n"),
+    ] {
+        std::fs::write(&path, before).unwrap();
+        run(
+            "blockinfile",
+            r#"{"path": "DIR/f", "marker": "{mark}", "block": "new", "insertafter": "^a"}"#,
+            folder.path(),
+        );
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), after);
+    }
+}
+
 /// XML with such a byte is no document, so it cannot be edited.
 #[test]
 fn xml_refuses_a_foreign_byte_with_its_line() {

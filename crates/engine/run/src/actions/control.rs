@@ -284,6 +284,7 @@ pub(super) async fn assert(call: &ActionCall<'_>) -> ActionResult {
 }
 
 pub(super) fn set_fact(call: &ActionCall<'_>) -> ActionResult {
+    super::stored_results::refuse_new_random_values(call)?;
     let mut vars = call.args.clone();
     let cacheable = vars.remove("cacheable").and_then(|v| v.to_bool_loose()).unwrap_or(false);
     // ansible-core accepts free text without any variables, and ignores it

@@ -67,6 +67,15 @@ pub(super) fn refuse_if_finished(call: &ActionCall<'_>) -> Result<(), TaskFailur
     if !call.check && has_finished(call) { Err(refuse_finished(call)) } else { Ok(()) }
 }
 
+/// For a task that sets variables: refuses it if they are random, and an earlier run has gone on with other values.
+pub(super) fn refuse_new_random_values(call: &ActionCall<'_>) -> Result<(), TaskFailure> {
+    if call.pipelined.is_some_and(|task| task.view().has_random_value()) && has_finished(call) {
+        let state = "has set a random value, which is not recorded";
+        return Err(refuse(call, state, "run all tasks again, with a new one", " --start-over"));
+    }
+    Ok(())
+}
+
 /// Whether the journal of an earlier run says that the task, or this item of its loop, has finished.
 fn has_finished(call: &ActionCall<'_>) -> bool {
     let Some(resume) = call.run.resume.get() else { return false };

@@ -325,9 +325,12 @@ impl TaskExecution<'_> {
     /// The result of a loop that has no items, or whose items cannot be rendered.
     async fn finish_without_items(&self, scope: &TaskScope, failure: Option<TaskFailure>) -> TaskResult {
         let attempt = if let Some(failure) = failure {
-            // a condition that is false without an item skips the task, even if the loop has an error
-            match self.evaluate(|| self.first_false(scope)).await {
-                Ok(Some(condition)) => skipped(condition),
+            // a condition that is false without an item skips a loop over something undefined; in Quorate's own roles, any loop
+            let is_undefined =
+                matches!(failure.cause, Some(FailureCause::Undefined(_) | FailureCause::NoElement));
+            let may_skip = is_undefined || scope.is_of_quorate();
+            match self.evaluate(|| may_skip.then(|| self.first_false(scope))).await {
+                Some(Ok(Some(condition))) => skipped(condition),
                 _ => self.failed(scope, failure),
             }
         } else {

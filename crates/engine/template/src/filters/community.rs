@@ -510,10 +510,7 @@ fn random_mac(vm: &Vm, args: ArgValues) -> Result<V> {
         }
     }
     let mut random = match seed.filter(|seed| !matches!(seed, V::Null)) {
-        None => {
-            vm.record_impure_read();
-            Random::unpredictable()
-        }
+        None => vm.unseeded_random(),
         Some(seed) => Random::of_text(&vm.to_text(&seed)?),
     };
     const LOW: u64 = 0x10_0000_0000;

@@ -567,10 +567,7 @@ fn unique(vm: &Vm, args: ArgValues) -> Result<V> {
 /// Creates the random number generator for a `seed` argument.
 fn generator(vm: &Vm, seed: Option<V>) -> Result<Random> {
     Ok(match seed {
-        None | Some(V::Null) => {
-            vm.record_impure_read();
-            Random::unpredictable()
-        }
+        None | Some(V::Null) => vm.unseeded_random(),
         Some(V::Int(seed)) => Random::of_integer(&BigInt::from(seed)),
         Some(V::Bool(seed)) => Random::of_integer(&BigInt::from(u8::from(seed))),
         Some(V::Big(seed)) => Random::of_integer(&seed),

@@ -6,7 +6,6 @@ use crate::eval::{Frame, Vm, check_parts};
 use crate::filters::{cartesian, number::parse_int, pair_with_elements};
 use crate::ops;
 use crate::python_regex::{self, PatternFlags};
-use crate::random::Random;
 use crate::rt::{Map, V};
 use quorate_value::kv::parse_kv;
 use quorate_value::{FileId, Key, Span, Str, str_repr};
@@ -212,11 +211,10 @@ fn together(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
 }
 
 fn random_choice(vm: &Vm, terms: &[V]) -> Result<Vec<V>> {
-    vm.record_impure_read();
     if terms.is_empty() {
         return Ok(Vec::new());
     }
-    let at = Random::unpredictable().below(terms.len() as u64) as usize;
+    let at = vm.unseeded_random().below(terms.len() as u64) as usize;
     Ok(vec![terms[at].clone()])
 }
 

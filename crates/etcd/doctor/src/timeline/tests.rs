@@ -105,6 +105,22 @@ fn switchover_is_no_trouble_and_a_failover_needs_no_log() {
 }
 
 #[test]
+fn host_that_was_rebuilt_keeps_its_promotion_and_its_loss() {
+    let (lines, _) = lines(
+        &[(130, "a", Etcd, Kind::LostPeer, "8e9e"), (160, "b", Patroni, Promotion, "")],
+        vec![super::Promotion { at: 100.0, scope: "db".into(), host: "c".into() }],
+    );
+    assert_eq!(
+        lines,
+        [
+            "00:01:40  FAILOVER of db to c",
+            "00:02:10  the other members lost the former member 8e9e",
+            "00:02:40  FAILOVER of db to b",
+        ]
+    );
+}
+
+#[test]
 fn restless_day_fits_a_screen() {
     let host = |at: u32| if at.is_multiple_of(2) { "a" } else { "b" };
     let events: Vec<_> = (0..200).map(|at| (at * 400, host(at), Patroni, Promotion, "")).collect();

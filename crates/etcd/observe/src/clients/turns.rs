@@ -204,6 +204,11 @@ pub(super) async fn undrain(context: &EtcdContext, hosts: &[String]) -> Result<D
     if let Some(silent) = hosts.iter().find(|host| context.memory.drains.records(host).is_none()) {
         return Err(cannot(operations::Refusal::Unreachable(silent.clone()).to_string()));
     }
+    if let Some(forecast) = context.run.forecast.get() {
+        for host in hosts {
+            forecast.record_return(host);
+        }
+    }
     Ok(dict! {"turns" => hosts.iter().map(|host| turn(context, &all, host, false)).collect::<Value>()})
 }
 

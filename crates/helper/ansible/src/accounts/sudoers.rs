@@ -45,7 +45,7 @@ impl Module for Sudoers {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let file = Path::new(args.text("sudoers_path")).join(args.text("name"));
         let path = file.to_string_lossy().into_owned();
-        let existing = files::read_text(&file).ok();
+        let existing = std::fs::read(&file).ok();
         if args.text("state") == "absent" {
             if existing.is_some() && !ctx.check {
                 std::fs::remove_file(&file)
@@ -69,7 +69,7 @@ impl Module for Sudoers {
             }
         }
         let has_mode = std::fs::metadata(&file).is_ok_and(|it| files::permission_bits(&it) == 0o440);
-        if existing.as_deref() == Some(&text) && has_mode {
+        if existing.as_deref() == Some(text.as_bytes()) && has_mode {
             return Ok(Outcome::ok());
         }
         if !ctx.check {

@@ -31,7 +31,10 @@ impl Module for Selinux {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let (path, state) = (args.text("configfile"), args.text("state"));
-        let text = files::read_text(path).map_err(|_| {
+        let text = files::read_text(path).map_err(|error| {
+            if error.kind() != std::io::ErrorKind::NotFound {
+                return files::io_failure("could not read", path, &error);
+            }
             Failure::new(format!("Unable to find file {path}")).with(
                 "details",
                 "Please install SELinux-policy package, if this package is not installed previously.",

@@ -6,10 +6,15 @@
 
 use quorate_module::Ctx;
 use quorate_system::scratch::Scratch;
+use std::io::Read;
 use std::path::Path;
+use std::process::{Command, Stdio};
 
 /// It prints a list, however that is compressed.
 const APT_HELPER: &str = "/usr/lib/apt/apt-helper";
+
+/// The bytes of a list that are read at once.
+const PIECE: u64 = 256 << 10;
 
 /// A temporary folder with the copy.
 pub struct ListsExcerpt(Scratch);
@@ -17,19 +22,16 @@ pub struct ListsExcerpt(Scratch);
 impl ListsExcerpt {
     /// The lists for the packages with these sorted names. `None` if apt has a cache, or anything fails: apt then answers from its own files.
     pub fn if_faster(ctx: &Ctx, names: &[&str]) -> Option<Self> {
-        let output_of = |argv: &[&str]| {
-            let output = ctx.run(&ctx.command(argv)).ok()?;
-            output.ok().then_some(output.stdout)
-        };
-        let setting = |name: &str| {
-            let line = String::from_utf8(output_of(&["apt-config", "shell", "IT", name])?).ok()?;
-            quorate_system::shlex::split(line.strip_prefix("IT=")?).ok()?.pop()
-        };
-        if setting("Dir::Cache::pkgcache/f").is_some_and(|cache| Path::new(&cache).exists()) {
+        let question =
+            ["apt-config", "shell", "CACHE", "Dir::Cache::pkgcache/f", "LISTS", "Dir::State::lists/d"];
+        let settings =
+            quorate_system::shlex::split(&ctx.run(&ctx.command(question)).ok()?.stdout_text()).ok()?;
+        let setting = |prefix: &str| settings.iter().find_map(|word| word.strip_prefix(prefix));
+        if setting("CACHE=").is_some_and(|cache| Path::new(cache).exists()) {
             return None;
         }
 
-        let lists = std::fs::read_dir(setting("Dir::State::lists/d")?).ok()?;
+        let lists = std::fs::read_dir(setting("LISTS=")?).ok()?;
         // a package has about a kilobyte in each list, and as much in the cache
         let copy = Scratch::preferring(ctx.remote_tmp().as_deref(), 4096 * names.len() as u64).ok()?;
         for entry in lists {
@@ -38,20 +40,21 @@ impl ListsExcerpt {
             if name.ends_with("Release") || name.ends_with("Release.gpg") {
                 std::os::unix::fs::symlink(&path, copy.path().join(name)).ok()?;
             } else if let Some(plain) = uncompressed_name(name) {
-                let list = output_of(&[APT_HELPER, "cat-file", path.to_str()?])?;
-                copy.write(plain, &stanzas_of(&list, names)).ok()?;
+                copy.write(plain, &excerpt_of(&path, names)?).ok()?;
             }
         }
         Some(ListsExcerpt(copy))
     }
 
     /// The options with which `apt-cache` reads the copy.
-    pub fn options(&self) -> [String; 3] {
+    pub fn options(&self) -> [String; 4] {
         let folder = self.0.path().display();
         [
             format!("-oDir::State::lists={folder}"),
             format!("-oDir::Cache::pkgcache={folder}/pkgcache.bin"),
             "-oDir::Cache::srcpkgcache=".to_owned(),
+            // apt would fill 24 MB with zeros; the cache grows as needed
+            "-oAPT::Cache-Start=2000000".to_owned(),
         ]
     }
 }
@@ -60,6 +63,27 @@ impl ListsExcerpt {
 fn uncompressed_name(name: &str) -> Option<&str> {
     let endings = [".lz4", ".gz", ".xz", ".zst", ".bz2", ".lzma", ""];
     endings.iter().filter_map(|ending| name.strip_suffix(ending)).find(|plain| plain.ends_with("_Packages"))
+}
+
+/// The stanzas of a list that may be about these packages.
+fn excerpt_of(list: &Path, names: &[&str]) -> Option<Vec<u8>> {
+    let mut command = Command::new(APT_HELPER);
+    command.arg("cat-file").arg(list).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut helper = quorate_system::process::start(&mut command).ok()?;
+    let kept = helper.stdout.take().and_then(|output| read_stanzas(output, names).ok());
+    helper.wait().ok()?.success().then_some(kept?)
+}
+
+/// Reads in pieces, since a list has tens of megabytes.
+fn read_stanzas(mut list: impl Read, names: &[&str]) -> std::io::Result<Vec<u8>> {
+    let (mut kept, mut unread) = (Vec::new(), Vec::new());
+    while list.by_ref().take(PIECE).read_to_end(&mut unread)? > 0 {
+        let whole = memchr::memmem::rfind(&unread, b"\n\n").map_or(0, |at| at + 2);
+        kept.extend(stanzas_of(&unread[..whole], names));
+        unread.drain(..whole);
+    }
+    kept.extend(stanzas_of(&unread, names));
+    Ok(kept)
 }
 
 /// A list without the stanzas that are certainly about other packages.
@@ -99,5 +123,12 @@ mod tests {
         ] {
             assert_eq!(stanzas_of(list.as_bytes(), &["a", "b"]), kept.as_bytes(), "{list}");
         }
+    }
+
+    #[test]
+    fn stanzas_across_two_pieces_stay_whole() {
+        let (wanted, other) = ("Package: a\nVersion: 1\n\n", "Package: cc\nVersion: 2\n\n");
+        let list = [wanted, other].concat().repeat(20_000);
+        assert_eq!(read_stanzas(list.as_bytes(), &["a"]).unwrap(), wanted.repeat(20_000).as_bytes());
     }
 }

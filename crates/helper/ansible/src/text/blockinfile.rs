@@ -104,6 +104,18 @@ struct Block {
     blank_before: bool,
 }
 
+/// ansible-core's module takes a carriage return without a line feed for the end of a line, too.
+fn split_at_lone_returns(line: &str) -> Vec<String> {
+    let mut parts: Vec<String> = line.split_inclusive('\r').map(str::to_owned).collect();
+    if let [.., before, last] = parts.as_mut_slice()
+        && last == "\n"
+    {
+        before.push('\n');
+        parts.pop();
+    }
+    parts
+}
+
 enum Insert {
     Begin,
     End,
@@ -154,7 +166,7 @@ impl Block {
 
     /// Returns the text with the block inserted, replaced or removed.
     fn edit(&self, text: &str) -> Result<String, Failure> {
-        let mut lines = edit::lines(text);
+        let mut lines: Vec<String> = text.split_inclusive('\n').flat_map(split_at_lone_returns).collect();
         let last = |wanted: &str| lines.iter().rposition(|line| line == wanted);
         let mut at = match (last(&self.begin), last(&self.end)) {
             (Some(begin), Some(end)) => {

@@ -26,20 +26,22 @@ pub(crate) struct FileText<'a> {
 }
 
 impl<'a> FileText<'a> {
-    /// Reads a file; the text is empty if `exists` is false.
-    pub(crate) fn read(path: &str, exists: bool, codec: Codec<'a>) -> Result<Self, Failure> {
+    /// Reads a file as [`files::read_text`] does; the text is empty if `exists` is false.
+    pub(crate) fn read(path: &str, exists: bool) -> Result<Self, Failure> {
+        let text = if exists { files::read_text(path) } else { Ok(String::new()) };
+        let text = text.map_err(|error| files::io_failure("could not read", path, &error))?;
+        Ok(FileText { text, codec: Codec::UTF_8 })
+    }
+
+    /// The same in the character set of the parameter [`ENCODING`]. As in ansible-core, UTF-16 can be edited as bytes.
+    pub(crate) fn read_encoded(path: &str, exists: bool, args: &'a Args) -> Result<Self, Failure> {
+        let codec = Codec::named(args.text("encoding")).map_err(|error| Failure::new(error.to_string()))?;
         if !exists {
             return Ok(FileText { text: String::new(), codec });
         }
         let bytes = std::fs::read(path).map_err(|error| files::io_failure("could not read", path, &error))?;
         let text = codec.decode_keeping(&bytes).map_err(|error| Failure::new(error.in_file(path)))?;
         Ok(FileText { text, codec })
-    }
-
-    /// As [`FileText::read`], in the character set of the parameter [`ENCODING`].
-    pub(crate) fn read_encoded(path: &str, exists: bool, args: &'a Args) -> Result<Self, Failure> {
-        let codec = Codec::named(args.text("encoding")).map_err(|error| Failure::new(error.to_string()))?;
-        FileText::read(path, exists, codec)
     }
 
     /// The text with LF at the end of each line, if the task follows ansible-core 2.20 or newer.

@@ -7,7 +7,6 @@ use super::edit::{self, FileText};
 use quorate_module::args::Args;
 use quorate_module::spec::{CheckSupport, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome, files};
-use quorate_value::encoding::Codec;
 use quorate_value::{Value, str_of};
 use std::path::Path;
 
@@ -92,7 +91,7 @@ impl Module for IniFile {
                 edit::make_parent(path)?;
             }
         }
-        let text = FileText::read(path, exists, Codec::UTF_8)?;
+        let text = FileText::read(path, exists)?;
         let change = Change::of(args);
         // as Python reads text: without a byte-order mark, and with one kind of line end
         let before =
