@@ -619,6 +619,10 @@ type Searches = Arc<[Arc<SecretSearch>]>;
 
 struct Known {
     all: BTreeSet<String>,
+    /// Those that look generated, each followed by a line end, in the order in which they were added.
+    generated: String,
+    /// For a word, the offset in `generated` before which it does not occur.
+    searched: BTreeMap<String, usize>,
     /// How many secrets are found by the same seed.
     uses: BTreeMap<Arc<str>, usize>,
     /// Seeds of the texts that were added since the last search.
@@ -626,6 +630,20 @@ struct Known {
     /// The prepared searches, the largest first. A run adds secrets all the time: the search for thousands of texts is
     /// not prepared again for one more.
     searches: Vec<Arc<SecretSearch>>,
+}
+
+impl Known {
+    /// Returns whether the secret is new.
+    fn add(&mut self, secret: &str) -> bool {
+        let is_new = self.all.insert(secret.to_owned());
+        if is_new {
+            self.pending.extend(seeds(secret, &mut self.uses));
+        }
+        if is_new && is_mixed(secret) {
+            self.generated.extend([secret, "\n"]);
+        }
+        is_new
+    }
 }
 
 /// A set of secrets, and the search for them.
@@ -978,6 +996,8 @@ impl Store {
         Store {
             known: Mutex::new(Known {
                 all: BTreeSet::new(),
+                generated: String::new(),
+                searched: BTreeMap::new(),
                 uses: BTreeMap::new(),
                 pending: Vec::new(),
                 searches: Vec::new(),
@@ -994,14 +1014,13 @@ impl Store {
             if known.all.len() >= MAX_SECRETS {
                 break;
             }
-            if text.is_empty() || !known.all.insert(text.to_owned()) {
+            if text.is_empty() || !known.add(text) {
                 continue;
             }
-            known.pending.extend(seeds(text, &mut known.uses));
             // The results of the filters `upper` and `lower`.
             for form in [text.to_uppercase(), text.to_lowercase()] {
-                if is_distinctive(&form) && known.all.insert(form.clone()) {
-                    known.pending.extend(seeds(&form, &mut known.uses));
+                if is_distinctive(&form) {
+                    known.add(&form);
                 }
             }
         }
@@ -1016,10 +1035,14 @@ impl Store {
         self.known.lock().unwrap_or_else(PoisonError::into_inner).all.contains(text)
     }
 
-    /// Whether a text is a part of a secret that looks generated.
-    fn has_part(&self, text: &str) -> bool {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        known.all.iter().any(|secret| secret.contains(text) && is_mixed(secret))
+    /// Whether a word is a part of a secret that looks generated. Each secret is searched once for it.
+    fn has_part(&self, word: &str) -> bool {
+        let Known { generated, searched, .. } =
+            &mut *self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let from = searched.entry(word.to_owned()).or_default();
+        let found = generated[*from..].find(word);
+        *from = found.map_or(generated.len(), |at| *from + at);
+        found.is_some()
     }
 
     fn searches(&self) -> Searches {
@@ -1054,6 +1077,15 @@ pub fn may_be_named(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn word_becomes_a_part_with_a_later_secret() {
+        let store = Store::new();
+        store.learn(["first-Key-71"].into_iter());
+        assert!(store.has_part("Key-7") && store.has_part("Key-7") && !store.has_part("Pw-9"));
+        store.learn(["other-Pw-93"].into_iter());
+        assert!(store.has_part("Pw-9") && !store.has_part("71other"));
+    }
 
     #[test]
     fn known_secrets_are_masked() {
