@@ -91,13 +91,14 @@ fn enter_readable_directory() {
 /// Handles the requests of one controller until the input ends.
 pub fn serve(from: &mut impl Read, to: Box<dyn Write + Send>) -> Result<(), FrameError> {
     let replies = Replies(Arc::new(Mutex::new(to)));
+    replies.send(&Reply::Hello { version: protocol::VERSION });
     let spools = Arc::new(Spools::new(replies.clone()));
     let jobs = Jobs::new(replies.clone(), Arc::clone(&spools));
-    let mut tunnels = Tunnels::new(replies.clone());
+    let mut tunnels = Tunnels::new(replies);
     let ended = loop {
         match protocol::read_message(from) {
             Ok(Some(Request::Goodbye) | None) => break Ok(()),
-            Ok(Some(request)) => handle(request, &replies, &jobs, &spools, &mut tunnels),
+            Ok(Some(request)) => handle(request, &jobs, &spools, &mut tunnels),
             Err(error) => break Err(error),
         }
     };
@@ -107,9 +108,8 @@ pub fn serve(from: &mut impl Read, to: Box<dyn Write + Send>) -> Result<(), Fram
     ended
 }
 
-fn handle(request: Request, replies: &Replies, jobs: &Jobs, spools: &Spools, tunnels: &mut Tunnels) {
+fn handle(request: Request, jobs: &Jobs, spools: &Spools, tunnels: &mut Tunnels) {
     match request {
-        Request::Hello { .. } => replies.send(&Reply::Hello { version: protocol::VERSION }),
         Request::Run { id, job } => jobs.run(id, *job),
         Request::Content { hash, offset, data, last, sums } => {
             spools.receive(&hash, offset, &data, if last { AfterChunk::End(sums) } else { AfterChunk::More });

@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from typing import IO
 
 # the first byte of a frame with a job, and of one with its result
-JOB = RESULT = 1
+JOB, RESULT = 0, 1
 # If the jobs for LINK_HOLD never come, the results are delivered after these seconds, and the count shows it.
 PATIENCE = 60
 

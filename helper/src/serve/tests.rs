@@ -18,7 +18,9 @@ impl Helper {
         let (mut requests, to) = std::io::pipe().unwrap();
         let (from, replies) = std::io::pipe().unwrap();
         let thread = std::thread::spawn(move || serve(&mut requests, Box::new(replies)).unwrap());
-        Helper { to: Some(to), from, thread }
+        let mut helper = Helper { to: Some(to), from, thread };
+        assert!(matches!(helper.next(), Reply::Hello { version: VERSION }));
+        helper
     }
 
     fn send(&mut self, request: &Request) {
@@ -50,8 +52,6 @@ impl Helper {
 #[test]
 fn helper_answers_and_ends_with_its_input() {
     let mut helper = Helper::start();
-    helper.send(&Request::Hello { version: VERSION });
-    assert!(matches!(helper.next(), Reply::Hello { version: VERSION }));
     helper.run(1, "ansible.builtin.ping", dict! {}, None);
     let (id, result) = helper.next_result();
     assert_eq!((id, result.get("ping").and_then(Value::as_str)), (1, Some("pong")));

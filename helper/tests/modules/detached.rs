@@ -9,11 +9,12 @@ struct Helper(Child);
 
 impl Helper {
     fn start() -> Helper {
-        let child = Command::new(env!("CARGO_BIN_EXE_quorate-helper"))
+        let mut child = Command::new(env!("CARGO_BIN_EXE_quorate-helper"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
+        assert!(matches!(read_message(child.stdout.as_mut().unwrap()).unwrap(), Some(Reply::Hello { .. })));
         Helper(child)
     }
 

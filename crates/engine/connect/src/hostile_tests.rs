@@ -114,7 +114,7 @@ async fn a_file_that_nobody_reads_any_more_is_cancelled() {
     let link = with_deadline(Link::handshake(channel, "evil")).await.unwrap();
     drop(link.read_file("/dev/zero").await.unwrap());
     send(&mut stdout, &Reply::Chunk { id: 1, data: vec![0; 8], last: false }).await;
-    for expected in ["Hello", "Read", "Cancel"] {
+    for expected in ["Read", "Cancel"] {
         let mut header = [0; 4];
         with_deadline(stdin.read_exact(&mut header)).await.unwrap();
         let mut body = vec![0; protocol::frame_length(header).unwrap()];

@@ -198,15 +198,11 @@ impl Link {
         Link { remote: None }
     }
 
-    /// Performs the handshake with a helper that has just started.
+    /// Waits for the greeting of a helper that has just started.
     pub async fn handshake(channel: Channel, host: &str) -> Result<Self, ConnectError> {
-        let Channel { mut stdin, mut stdout, mut stderr, ending } = channel;
+        let Channel { stdin, mut stdout, mut stderr, ending } = channel;
         let broken =
             |what: &str| ConnectError::new(ConnectStage::Helper, format!("the helper on {host} {what}"));
-        let hello =
-            protocol::encode(&Request::Hello { version: protocol::VERSION }).expect("a greeting is small");
-        stdin.write_all(&hello).await.map_err(|_| broken("exited before the handshake"))?;
-        stdin.flush().await.map_err(|_| broken("exited before the handshake"))?;
         let reply =
             tokio::time::timeout(Duration::from_secs(30), read_reply(&mut stdout, &mut Assembler::default()))
                 .await

@@ -15,8 +15,8 @@ pub use quorate_value::hex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Read, Write};
 
-/// Version of these messages. Both sides send theirs in `Hello`; if they differ, the controller replaces the helper.
-pub const VERSION: u32 = 2;
+/// Version of these messages. The controller refuses a helper that names another one in [`Reply::Hello`].
+pub const VERSION: u32 = 3;
 
 /// The largest frame that either side accepts, in bytes.
 pub const MAX_FRAME: usize = 16 * 1024 * 1024;
@@ -78,11 +78,6 @@ mod bytes {
 /// Messages from the controller to the helper.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Request {
-    /// The first message.
-    Hello {
-        /// The controller's protocol version.
-        version: u32,
-    },
     /// Runs a module. The answer is [`Reply::Done`] or [`Reply::Panicked`] with the same ID, in any order.
     Run {
         /// The controller's number for this job; unique on a connection.
@@ -246,7 +241,7 @@ pub struct AsyncSpec {
 /// Messages from the helper to the controller.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Reply {
-    /// Answer to [`Request::Hello`].
+    /// The first message. It is not asked for, since that would cost a round trip.
     Hello {
         /// The helper's protocol version.
         version: u32,
