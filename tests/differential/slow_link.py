@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A container engine whose containers are this machine, behind a slow link. Quorate calls it as `docker`.
 
-LINK_LOG    a file that gets a line for each round trip: a job that was sent while no other one was unanswered.
+LINK_LOG    a file that gets a line for each round trip: it begins with the first job that is sent after a result of the one before.
             It has a shared lock until the helper has exited.
 LINK_DELAY  the seconds that each result is on its way.
 LINK_HOLD   the expected number of jobs in each round trip, such as `1,12`. Their results are not delivered until all of them have
@@ -31,6 +31,8 @@ has_started, has_job = threading.Event(), threading.Condition()
 ends_of_trips = list(itertools.accumulate(int(jobs) for jobs in os.environ.get("LINK_HOLD", "0").split(",")))
 replies: queue.Queue[tuple[float, bytes]] = queue.Queue()
 sent = answered = 0
+# the number of jobs before the present round trip
+earlier = -1
 
 
 def frames(stream: IO[bytes]) -> Iterator[bytes]:
@@ -44,14 +46,15 @@ def write(stream: IO[bytes], data: bytes) -> None:
 
 
 def carry_requests() -> None:
-    global sent
+    global sent, earlier
     with open(0, "rb") as requests, helper.stdin:
         # the helper itself comes first, if the host does not have it
         while requests.peek() and not has_started.is_set():
             write(helper.stdin, requests.read1())
         for frame in frames(requests):
             if frame[4] == JOB:
-                if sent == answered:
+                if answered > earlier:
+                    earlier = sent
                     log.write("round trip\n")
                 with has_job:
                     sent += 1

@@ -174,7 +174,7 @@ async fn a_tunnel_that_floods_waits_for_its_reader() {
 
 #[tokio::test]
 async fn standard_error_is_truncated() {
-    let (channel, mut stdin, mut stdout, mut stderr) = host();
+    let (channel, _stdin, mut stdout, mut stderr) = host();
     greet(&mut stdout).await;
     let link = with_deadline(Link::handshake(channel, "evil")).await.unwrap();
     for _ in 0..64 {
@@ -182,6 +182,4 @@ async fn standard_error_is_truncated() {
     }
     let remote = link.remote.as_ref().unwrap();
     assert!(remote.stderr_text.lock().unwrap().len() <= 24 * 1024);
-    let mut buffer = [0u8; 64];
-    let _count = stdin.read(&mut buffer).await.ok();
 }
