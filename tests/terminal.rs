@@ -115,6 +115,17 @@ fn lines_fit_into_80_columns() {
 }
 
 #[test]
+fn sentences_are_not_filled_with_spaces_for_ansible_runner() {
+    let dir = stage();
+    let is_filled = |env| {
+        let (_, bytes) = screen(dir.path(), 40, env, &format!("{PROGRAM} help E0316"));
+        String::from_utf8_lossy(&bytes).lines().any(|line| line.trim().contains("  "))
+    };
+    assert!(is_filled(&[]));
+    assert!(!is_filled(&[("AWX_ISOLATED_DATA_DIR", "artifacts/1")]));
+}
+
+#[test]
 fn plain_output_has_no_live_view() {
     let dir = stage();
     let play = "p.yml -i a,b,c, -c local";

@@ -19,7 +19,9 @@ pub(crate) fn fitted_event(text: &str) -> String {
 
 /// The secrets are masked first, since more spaces would hide one with spaces from the search for it.
 fn fitted_after(text: &str, mask: fn(&str) -> Cow<'_, str>) -> String {
-    if !std::io::stdout().is_terminal() {
+    // ansible-runner records from a pseudo-terminal, and the page that shows the record has another width.
+    let is_recorded = quorate_playbook::environment("AWX_ISOLATED_DATA_DIR").is_some();
+    if is_recorded || !std::io::stdout().is_terminal() {
         return text.to_owned();
     }
     wrapped(&mask(text), super::display::size().0.max(40))
