@@ -54,7 +54,13 @@ pg_etcd_auth_wanted: "{{ hostvars[pg_etcd_hosts | first].etcd_auth | default(fal
 pg_etcd_auth: "{{ pg_etcd_auth_wanted if pg_etcd_enabling | default(false) else pg_auth_on.was_enabled | default(pg_etcd_auth_wanted) }}"
 pg_etcd_managed: "{{ pg_etcd_auth and pg_etcd_auth_wanted }}"    # whether playbooks create Patroni's user
 pg_etcd_logs_in: "{{ pg_etcd_user != '' and (pg_etcd_auth or not pg_etcd_auth_wanted) }}"
-pg_etcd_endpoints: "{{ pg_etcd_hosts | map('extract', pg_etcd_asked, 'endpoint') | map('urlsplit', 'netloc') | list }}"
+# Beside a learner, Patroni has `use_proxies`. It then starts only if its first endpoint answers, and so does patronictl. So each instance
+# begins with the member on its own host, or else with one that depends on its number.
+pg_etcd_first: >-
+  {{ [inventory_hostname] if inventory_hostname in pg_etcd_hosts else pg_etcd_hosts[pg_seq | int % (pg_etcd_hosts | length or 1):] }}
+pg_etcd_endpoints: >-
+  {{ ((pg_etcd_first if pg_etcd_has_learner else []) + pg_etcd_hosts) | unique
+     | map('extract', pg_etcd_asked, 'endpoint') | map('urlsplit', 'netloc') | list }}
 
 # Files in pg_secrets that are needed and do not exist (tasks/secrets.yml). Only pgsql.yml, which examines the host, needs that of the REST API.
 pg_unsaved: >-
