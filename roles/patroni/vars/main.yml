@@ -48,7 +48,7 @@ pg_etcd_has_learner: >-
   {{ pg_etcd_asked.keys() | map('extract', hostvars) | map(attribute='etcd_learner', default=false) | map('bool') | select | list != [] }}
 pg_etcd_asked: "{{ lookup('quorate.etcd', 'patroni_members') }}"
 pg_etcd_tls: "{{ hostvars[pg_etcd_hosts | first].etcd_tls | default(true) | bool }}"
-pg_etcd_auth_wanted: "{{ hostvars[pg_etcd_hosts | first].etcd_auth | default(false) | bool }}"
+pg_etcd_auth_wanted: "{{ pg_etcd_hosts != [] and hostvars[pg_etcd_hosts | first].etcd_auth | default(false) | bool }}"
 # Whether etcd's clients have to authenticate: as the cluster has it (tasks/members.yml), unless etcd-auth.yml is about to change that. With a
 # login that etcd does not expect, Patroni may not start.
 pg_etcd_auth: "{{ pg_etcd_auth_wanted if pg_etcd_enabling | default(false) else pg_auth_on.was_enabled | default(pg_etcd_auth_wanted) }}"
