@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Stand-in for Quorate's etcd_guard: may these members go away? The arithmetic only; opens no gate."""
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.quorate_cluster import TLS, observe, summary
+from ansible.module_utils.quorate_etcd import TLS, observe, summary
 
 
 def main():

@@ -4,7 +4,7 @@
 import time
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.quorate_cluster import TLS, observe, summary
+from ansible.module_utils.quorate_etcd import TLS, observe, summary
 
 
 def missing(args, views):
