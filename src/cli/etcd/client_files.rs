@@ -6,13 +6,12 @@
 
 use futures::future::join_all;
 use quorate_cluster::{ClusterSpec, MemberRole, Observation};
-use quorate_connect::{ConnectError, ConnectStage};
 use quorate_host::Question;
 use quorate_host::clients::NamedEndpoint;
 use quorate_observe::clients;
 use quorate_observe::context::cluster::EtcdContext;
 use quorate_observe::facts::Patience;
-use quorate_observe::report::{self, NoReport};
+use quorate_observe::report;
 use quorate_planner::clients::endpoints::{self, ClientEndpoint, Keeper, pair};
 use quorate_value::{FileId, Value, str_of};
 use quorate_vars::render;
@@ -90,10 +89,6 @@ pub(super) async fn of_hosts(
                 clients::add_addresses(guard, host, &mut all).await;
                 Ok(all)
             }
-            // `status` shows one line for a host, and that of ssh does not say what to do about a changed key
-            Err(NoReport::NoLogin(ConnectError {
-                stage: ConnectStage::HostKey, help: Some(help), ..
-            })) => Err(help),
             Err(why) => Err(why.to_string()),
         };
         (host.clone(), answer)

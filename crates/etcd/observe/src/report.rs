@@ -4,7 +4,7 @@ use super::facts::Patience;
 use super::preview::Preview;
 use crate::context::cluster::EtcdContext;
 use crate::inventory;
-use quorate_connect::{ConnectError, Link};
+use quorate_connect::{ConnectError, ConnectStage, Link};
 use quorate_host::{EXAMINER, HostReport, Question};
 use quorate_protocol::Job;
 use quorate_value::{Value, dict, str_of};
@@ -16,7 +16,7 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 /// Why there is no report.
 #[derive(Debug, thiserror::Error)]
 pub enum NoReport {
-    #[error("{}", .0.message)]
+    #[error("{}", one_line(.0))]
     NoLogin(ConnectError),
     #[error("no answer within {} s", .0.as_secs())]
     Late(Duration),
@@ -26,6 +26,11 @@ pub enum NoReport {
     Lost,
     #[error("{0}")]
     Failed(String),
+}
+
+/// The message of ssh about a host's key says neither whether it is new or has changed, nor what to do. The help says both.
+fn one_line(error: &ConnectError) -> &str {
+    error.help.as_ref().filter(|_| error.stage == ConnectStage::HostKey).unwrap_or(&error.message)
 }
 
 impl NoReport {
