@@ -1,5 +1,5 @@
 # Also makes the defaults of the role etcd known.
-- ansible.builtin.import_role:
+- ansible.builtin.import_role:  # noqa: ignore-errors
     name: etcd
     tasks_from: copier
   ignore_errors: "{{ etcd_timers_may_fail | default(false) }}"    # the timer's first run then reports it
