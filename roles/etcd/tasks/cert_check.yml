@@ -4,7 +4,7 @@
   block:
     - name: Test the new certificate
       etcd_health:
-        members: "{{ {inventory_hostname: etcd_me} }}"
+        members: "{{ {inventory_hostname: etcd_me | combine(etcd_at | default({}))} }}"    # in a move, it still has its old URLs
         expect: "{{ etcd_expected }}"
         timeout: 30
       register: etcd_after_copy
