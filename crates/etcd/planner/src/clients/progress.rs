@@ -105,6 +105,14 @@ impl Progress {
         self.primary && (keys.leader.is_none() || matches!(self.verdict, Verdict::Broken(_)))
     }
 
+    /// Whether it is a primary that may be without etcd. `failsafe_mode` keeps that only while all other Patronis answer.
+    fn may_need_replicas(&self, keys: &ClusterKeys) -> bool {
+        self.primary
+            && matches!(self.verdict, Verdict::Undecided(NOT_RENEWED) | Verdict::Broken(_))
+            && keys.settings.is_some_and(|it| it.failsafe)
+            && !keys.members.get(&self.name).is_some_and(|key| key.paused)
+    }
+
     /// Whether there is nothing to do or to wait for.
     pub fn is_settled(&self) -> bool {
         self.due().is_none() && !matches!(self.verdict, Verdict::Undecided(_))
@@ -112,7 +120,7 @@ impl Progress {
 }
 
 /// The Patroni to restart now, and why. They restart one by one, replicas first: if a replica's does not come back, the
-/// primary's keeps running. A primary that is losing the leader key does not wait.
+/// primary's keeps running. A primary that is losing the leader key does not wait, and replicas wait while it may need them.
 pub fn next_restart(all: &[Progress], keys: &ClusterKeys) -> Option<(usize, &'static str)> {
     let due = || all.iter().enumerate().filter_map(|(at, it)| Some((at, it.due()?)));
     if let Some(urgent) = due().find(|(at, _)| all[*at].is_urgent(keys)) {
@@ -122,7 +130,10 @@ pub fn next_restart(all: &[Progress], keys: &ClusterKeys) -> Option<(usize, &'st
         return None;
     }
     let is_busy = |at: usize| keys.members.get(&all[at].name).is_some_and(MemberKey::is_busy);
-    due().min_by_key(|(at, _)| (all[*at].primary, is_busy(*at))).filter(|(at, _)| !is_busy(*at))
+    let is_needed = |at: usize| !all[at].primary && all.iter().any(|it| it.may_need_replicas(keys));
+    due()
+        .min_by_key(|(at, _)| (all[*at].primary, is_busy(*at)))
+        .filter(|(at, _)| !is_busy(*at) && !is_needed(*at))
 }
 
 /// Whether the cluster is paused for the restart of the Patroni `at` this place. That of a replica cannot cost a primary that
@@ -136,7 +147,7 @@ pub fn needs_pause(all: &[Progress], at: usize, keys: &ClusterKeys) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::keys::LeaderKey;
+    use super::super::keys::{LeaderKey, Settings};
     use super::*;
     use std::time::{Duration, Instant};
 
@@ -215,6 +226,28 @@ mod tests {
         all[1].restarted(&before);
         assert_eq!(next(&mut all, &keys(start, 3, (1, 0), (2, 2))), None, "the old process renewed its key");
         assert_eq!(next(&mut all, &keys(start, 4, (1, 0), (3, 4))), Some(0));
+    }
+
+    #[test]
+    fn replicas_keep_answering_a_primary_that_may_live_on_the_failsafe_mode() {
+        let start = Instant::now();
+        let settings = Some(Settings { failsafe: true, ..Settings::default() });
+        // etcd has just started, which gives each lease its whole time
+        let at = |now, renewed| ClusterKeys { settings, ..keys(start, now, (1, renewed), (2, 0)) };
+
+        for (later, expected) in [(at(9, 0), None), (at(9, 8), Some(1)), (at(16, 0), Some(0))] {
+            let mut all = both(Some("outdated"));
+            assert_eq!(next(&mut all, &at(0, 0)), None);
+            assert_eq!(next(&mut all, &later), expected);
+        }
+
+        let mut all =
+            [Progress::new("p", true, false, None), Progress::new("r", false, true, Some("outdated"))];
+        assert_eq!(next(&mut all, &at(16, 0)), None, "a primary whose Patroni cannot restart");
+
+        let mut paused = at(0, 0);
+        paused.members.get_mut("p").unwrap().paused = true;
+        assert_eq!(next(&mut both(Some("outdated")), &paused), Some(1));
     }
 
     #[test]
