@@ -5,9 +5,9 @@ use super::backups::Backups;
 use super::clients::certificates;
 use super::facts::{self, Patience};
 use super::{contents, inventory, salvage};
-use crate::EtcdCall;
 use crate::context::cluster::{Cluster, EtcdContext, flag, inventories, value};
 use crate::reach::ClusterConnections;
+use crate::{EtcdCall, ownership};
 use quorate_cluster::{Observation, Refusal, RefusalReason, WayOut};
 use quorate_planner::clients::Fault;
 use quorate_planner::clients::secrets::{KeyCopy, VAULT};
@@ -21,10 +21,13 @@ use std::time::Duration;
 const PATIENCE: Patience =
     Patience { host: Duration::from_secs(3), data: Duration::from_secs(30), ..Patience::REPORT };
 
-/// The planner's commands are for users of Quorate's playbooks, so elsewhere a refusal stays as it is.
-fn may_ask(context: &EtcdContext) -> bool {
+/// The planner's commands are for users of Quorate's playbooks, or of an inventory that it has written. Elsewhere a refusal
+/// stays as it is.
+fn may_ask(context: &EtcdContext, cluster: &Cluster) -> bool {
+    let is_imported =
+        || cluster.spec.members.iter().any(|it| ownership::is_imported(&context.scope(&it.host)));
     !context.run.is_interrupted()
-        && (quorate_vars::shipped::are_used() || quorate_vars::shipped::is_project())
+        && (quorate_vars::shipped::are_used() || quorate_vars::shipped::is_project() || is_imported())
 }
 
 /// What the planner needs to name the same cures as `status`.
@@ -93,7 +96,7 @@ pub async fn values(facts: &Facts, reach: &ClusterConnections, seen: &Observatio
 
 /// Why the planner would refuse a request now, with the command that leads on; `None` if it accepts the request.
 pub async fn objection(request: &Request, context: &EtcdContext, cluster: &Cluster) -> Option<String> {
-    if !may_ask(context) {
+    if !may_ask(context, cluster) {
         return None;
     }
     let mut reach = ClusterConnections::new(context, cluster, None);
@@ -162,7 +165,7 @@ pub async fn add(
             | RefusalReason::NoQuorumNow { .. }
             | RefusalReason::AlarmRaised { .. }
     );
-    if !is_about_state || !may_ask(context) {
+    if !is_about_state || !may_ask(context, cluster) {
         return;
     }
     let (facts, inventory, _) = Box::pin(known(context, cluster, reach, PATIENCE)).await;

@@ -32,7 +32,7 @@ pub fn refusal(scope: &TaskScope, author: &str) -> Option<String> {
 }
 
 /// An imported inventory has the members' own settings, and up to 0.6.0, deleting its `etcd_keep` was the takeover.
-fn is_imported(scope: &TaskScope) -> bool {
+pub(crate) fn is_imported(scope: &TaskScope) -> bool {
     if scope.is_given(IMPORTED_FORMAT) {
         return value(scope, IMPORTED_FORMAT).is_some_and(|it| it.is_truthy());
     }
