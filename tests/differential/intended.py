@@ -8,7 +8,7 @@ A rule holds only if its cause has happened in the run, and the first thing that
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from itertools import takewhile
+from itertools import dropwhile, takewhile
 from typing import Any
 
 from release import has
@@ -125,6 +125,21 @@ class Comparison:
         endings = self.endings("end_play", "end_batch", "end_host")
         return self.differs_only_in_status(2, 0) and any(self.is_inside(step, r"rescue \w") for step in endings)
 
+    def rest_of_role(self, at: int) -> Iterator[Entry]:
+        """The entries that follow a task in its innermost role."""
+        role = list(dropwhile(lambda link: link[1] not in ("role", "include_role", "import_role"), self.chains[at][::-1]))[::-1]
+        return (chain[-1][0] for chain in takewhile(lambda chain: chain[: len(role)] == role, self.chains[at + 1 :]))
+
+    def end_of_a_role_stops_at_an_imported_one(self) -> bool:
+        if not self.only_theirs:
+            return False
+        first = self.only_theirs[0]
+        before = {step.name for step in takewhile(lambda step: step is not first, self.theirs.steps)}
+        tasks = (chain[-1][0] for chain in self.chains)
+        endings = [at for at, task in enumerate(tasks) if task.get("meta") == "end_role" and task["name"] in before]
+        after_imports = (dropwhile(lambda entry: "import_role" not in entry, self.rest_of_role(at)) for at in endings)
+        return any(entry.get("name") == first.name for entries in after_imports for entry in entries)
+
     def is_unreadable_include(self, step: Step) -> bool:
         return bool(step.failed) and any(chain[-1][0].keys() & {"include_tasks", "include_role"} for chain in self.places(step))
 
@@ -174,6 +189,7 @@ class Comparison:
 RULES = [
     Comparison.end_forgets_a_failure,
     Comparison.end_in_a_block_of_a_rescue,
+    Comparison.end_of_a_role_stops_at_an_imported_one,
     Comparison.rescue_of_an_unreadable_include_ends,
     Comparison.unreadable_include_with_a_loop,
     Comparison.skipped_always_skips_flushes_and_ends_of_roles,

@@ -1,4 +1,4 @@
-# For each rule of intended.py, a play on h1 and h2 that shows its difference. `>` has the options of its command.
+# For each rule of intended.py, a play on h1 and h2 that shows its difference. `>` has the options of its command, and `@` other files.
 end_forgets_a_failure:
   force_handlers: true
   tasks:
@@ -8,6 +8,11 @@ end_in_a_block_of_a_rescue:
   tasks:
     - block: [{name: t1, fail: {}}]
       rescue: [block: [{name: m2, meta: end_play}]]
+end_of_a_role_stops_at_an_imported_one:
+  "@":
+    roles/ra/tasks/main.yml: [{name: m1, meta: end_role}, {name: i2, import_role: {name: rb}}, {name: t3, debug: {}}]
+    roles/rb/tasks/main.yml: [{name: t4, debug: {}}]
+  roles: [{role: ra}]
 rescue_of_an_unreadable_include_ends:
   serial: 1
   tasks:

@@ -419,9 +419,9 @@ def check_rules(ours: Engine, wrong: Engine) -> list[str]:
     start = {"hosts": "web", "gather_facts": False, "pre_tasks": [{"name": "t0", "debug": {"msg": "{{ v | d('-') }}"}}]}
     problems = []
     for name in (rule.__name__ for rule in RULES):
-        options = examples[name].pop(ARGS, [])
+        options, others = examples[name].pop(ARGS, []), examples[name].pop("@", {})
         for engine, wanted in ((ours, name), (wrong, "different")):
-            kind, lines = compare(engine, {"play.yml": [start | examples[name]], ARGS: options})
+            kind, lines = compare(engine, {"play.yml": [start | examples[name]], ARGS: options, **others})
             if kind != wanted:
                 problems += [f"the example of {name} is {kind}, not {wanted}", *lines]
     return problems
