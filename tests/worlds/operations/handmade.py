@@ -91,7 +91,7 @@ def handmade_follows_members(site: Site, operator: Operator) -> None:
 
 @operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
-    """A stopped vip-manager has its only member from a variable. Then a Patroni loses all members."""
+    """A vip-manager has its only member from a script, and then is stopped. Then a Patroni loses all members."""
 
     def use_port(old: int, new: int) -> None:
         site.run(
@@ -100,11 +100,14 @@ def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
         )
 
     replica, member = postgres.replica(site), site.hosts[-1]
-    overrides(site, replica, "vip-manager", f"Environment=VIP_DCS_ENDPOINTS={site.url(member)}")
-    site.run([replica], "systemctl stop vip-manager")
-    operator.shows("status", f"vip-manager is not running on {replica}", status=10)
+    script = f"#!/bin/sh\nVIP_DCS_ENDPOINTS={site.url(member)} exec vip-manager --config={VIP_FILE}"
+    site.run([replica], f"echo '{script}' | install /dev/stdin /usr/local/bin/start-vip")
+    overrides(site, replica, "vip-manager", r"ExecStart=\nExecStart=/usr/local/bin/start-vip")
+    site.run([replica], "systemctl restart vip-manager")
     operator.refuses(f"etcd-rm.yml -l {member}", f"vip-manager on {replica} knows only {member}:2379")
     overrides(site, replica, "vip-manager", None)
+    site.run([replica], "systemctl stop vip-manager")
+    operator.shows("status", f"vip-manager is not running on {replica}", status=10)
     site.run([replica], "systemctl start vip-manager")
     operator.shows("status")
     use_port(2379, 2999)
@@ -117,16 +120,15 @@ def handmade_has_wrong_endpoints(site: Site, operator: Operator) -> None:
 
 @operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API)
 def handmade_gets_a_new_ca(site: Site, operator: Operator) -> None:
-    """In stages. A vip-manager that has its endpoints from a variable holds the first one up."""
+    """In stages. One vip-manager has its endpoints from a variable."""
     second, stage = site.databases[1], "etcd-cert.yml -e etcd_cert={}".format
     follow_certificate(site)
     overrides(site, second, "vip-manager", f"Environment=VIP_DCS_ENDPOINTS={site.url(site.hosts[0])}")
     site.run([second], "systemctl restart vip-manager")
-    operator.refuses(stage("ca"), f"vip-manager on {second} would not get the new CA: use three runs")
-    overrides(site, second, "vip-manager", None)
-    site.run([second], "systemctl restart vip-manager")
     for name in "ca_trust", "ca_issue", "ca_drop":
         operator.request(stage(name))
+    overrides(site, second, "vip-manager", None)
+    site.run([second], "systemctl restart vip-manager")
 
 
 @operation(1, needs=WITH_PATRONI, drawn_as=AFTER_THE_OLD_API, takes_over="/etc/default/vip-manager")
