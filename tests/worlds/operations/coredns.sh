@@ -11,4 +11,5 @@ put() {
   echo "$1 $endpoints" >>/run/app.lost
 }
 trap read_endpoints HUP; read_endpoints; touch /run/app.lost /run/app.written
-for ((n = 1; ; n++)); do put $n; sleep 0.25; done
+# in a subshell, since bash 5.2 exits if a trap interrupts the parsing of a `$(…)`
+for ((n = 1; ; n++)); do (put $n); sleep 0.25; done
