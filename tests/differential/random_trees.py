@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from release import RELEASE, case_arguments
+from release import RELEASE, case_arguments, has
 
 ORACLE = Path(sys.executable).parent
 BATCH = 25
@@ -180,6 +180,8 @@ def is_listed(case: Case) -> bool:
         case "copy" if "remote_src" in args and "dir" in args["src"]:
             is_link_to_folder = "ln -s d t/l" in case.tree and any("mkdir" in line for line in case.tree)
             return args["dest"] in ("@/t/f", "@/t/h", "@/t/d/f") or args["dest"] == "@/t/l" and not is_link_to_folder
+        case "copy" if has(22) and "owner" in args and "dir" in args.get("src", ""):
+            return any("t/d/sub" in line for line in case.tree)
         case "copy":
             return "content" in args and args["dest"] == "@/t/l" and "ln -s d t/l" in case.tree
     return False
