@@ -1,38 +1,19 @@
 //! A name that users of the last release rely on still exists, or the changelog has its upgrade step: modules with their
 //! parameters and types, options of commands, filters, tests, lookups, keywords, error codes, playbooks, tags, and variables.
 //!
-//! The names of the release are read from its reference and its roles. Today's are read from those, and from the program.
+//! `released.txt` has the number of that release, and its names. `QUORATE_RECORD=release` writes today's there, if the test passes.
 
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-/// The commit of the last release.
-const RELEASE: &str = "416bfcab";
-
 fn page(root: &Path, name: &str) -> String {
     std::fs::read_to_string(root.join(format!("docs/reference/{name}.md"))).unwrap()
 }
 
-fn names_of_release(root: &Path) -> BTreeSet<String> {
-    let mut names = names_in_files(root, &["filters", "tests", "lookups", "keywords"]);
-    for (module, line) in lines_with_headings(&page(root, "modules")) {
-        names.insert(format!("module {module}"));
-        if let Some(row) = line.strip_prefix("| `") {
-            let cells: Vec<&str> = row.split('|').collect();
-            let spellings = cells[0].split('`').step_by(2).filter(|name| !name.trim().is_empty());
-            names.extend(spellings.map(|name| format!("module {module}: {name} ({})", cells[1].trim())));
-        }
-    }
-    for (command, line) in lines_with_headings(&page(root, "commands")) {
-        names.extend(options(command, line));
-    }
-    names
-}
-
 fn names_of_today(root: &Path) -> BTreeSet<String> {
-    let mut names = names_in_files(root, &[]);
+    let mut names = names_in_files(root);
     let doc = |words: &[&str]| -> serde_json::Map<String, Value> {
         serde_json::from_str(&printed(&[&["doc", "--json"], words].concat())).unwrap()
     };
@@ -83,10 +64,10 @@ fn options(command: &str, line: &str) -> Vec<String> {
     options.map(|option| format!("{command} {}", option.trim_end_matches('.'))).collect()
 }
 
-/// The names in the playbooks, in the roles, and in the tables that each release has, or these pages.
-fn names_in_files(root: &Path, pages: &[&str]) -> BTreeSet<String> {
+/// The names in the tables of errors and variables, in the playbooks, and in the roles.
+fn names_in_files(root: &Path) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for name in [pages, &["errors", "variables"]].concat() {
+    for name in ["errors", "variables"] {
         for line in page(root, name).lines() {
             let first = line.strip_prefix("| ").and_then(|row| row.split(" |").next()).unwrap_or_default();
             let is_code = first.len() == 5 && first.bytes().skip(1).all(|byte| byte.is_ascii_digit());
@@ -98,12 +79,6 @@ fn names_in_files(root: &Path, pages: &[&str]) -> BTreeSet<String> {
         add_names_in_yaml(&root.join(folder), &mut names);
     }
     names
-}
-
-/// The lines of a page below its headings of the second level, each with its heading.
-fn lines_with_headings(page: &str) -> Vec<(&str, &str)> {
-    let sections = page.split("\n## ").skip(1).filter_map(|section| section.split_once('\n'));
-    sections.flat_map(|(heading, text)| text.lines().map(move |line| (heading, line))).collect()
 }
 
 fn add_names_in_yaml(folder: &Path, names: &mut BTreeSet<String>) {
@@ -126,25 +101,12 @@ fn add_names_in_yaml(folder: &Path, names: &mut BTreeSet<String>) {
     }
 }
 
-fn released_files() -> tempfile::TempDir {
-    let archive = Command::new("git")
-        .args(["archive", RELEASE, "docs/reference", "playbooks", "roles"])
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .output()
-        .unwrap();
-    assert!(archive.status.success(), "{}", String::from_utf8_lossy(&archive.stderr));
-    let release = tempfile::tempdir().unwrap();
-    tar::Archive::new(archive.stdout.as_slice()).unpack(release.path()).unwrap();
-    release
-}
-
 #[test]
-#[ignore = "needs the history of the repository"]
 fn released_names_still_exist_or_are_in_the_changelog() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let (then, now) = (names_of_release(released_files().path()), names_of_today(root));
+    let (record, now) = (root.join("tests/released.txt"), names_of_today(root));
     for name in [
-        "module quorate.etcd.etcd_service: process.swap (dict)",
+        "module ansible.builtin.copy: dest (path)",
         "quorate play --forks",
         "filters: abs",
         "errors: E0100",
@@ -152,11 +114,13 @@ fn released_names_still_exist_or_are_in_the_changelog() {
         "tag etcd_conf",
         "variables: etcd_safeguard",
     ] {
-        assert!(then.contains(name), "this test no longer finds names such as `{name}`");
+        assert!(now.contains(name), "this test no longer finds names such as `{name}`");
     }
 
+    let recorded = std::fs::read_to_string(&record).unwrap();
+    let (release, then) = recorded.split_once('\n').unwrap();
     let changelog = std::fs::read_to_string(root.join("CHANGELOG.md")).unwrap();
-    let unreleased = changelog.split("\n## ").nth(1).unwrap();
+    let (unreleased, _) = changelog.split_once(&format!("\n## {release}\n")).unwrap();
     let is_explained = |name: &str| {
         let name = name.split(" (").next().unwrap();
         // the options of a command go with it
@@ -168,6 +132,11 @@ fn released_names_still_exist_or_are_in_the_changelog() {
         let word = if name.contains(" -") && !is_left { command } else { name.rsplit(' ').next().unwrap() };
         unreleased.contains(&format!("{word}`"))
     };
-    let gone: Vec<&String> = then.difference(&now).filter(|name| !is_explained(name)).collect();
-    assert!(gone.is_empty(), "these names of {RELEASE} are gone, and the changelog lacks them: {gone:#?}");
+    let gone: Vec<&str> = then.lines().filter(|name| !now.contains(*name) && !is_explained(name)).collect();
+    assert!(gone.is_empty(), "these names of {release} are gone, and the changelog lacks them: {gone:#?}");
+
+    if std::env::var("QUORATE_RECORD").is_ok_and(|word| word == "release") {
+        let names = Vec::from_iter(now).join("\n");
+        std::fs::write(record, format!("{}\n{names}\n", env!("CARGO_PKG_VERSION"))).unwrap();
+    }
 }

@@ -29,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # tests/released.rs reads the commit of the last release
+          fetch-depth: 0 # tests/lab/earlier builds an earlier release
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: taiki-e/install-action@v2
