@@ -197,6 +197,8 @@ impl LoaderEnv for ProjectEnv {
 
 /// The full name of a module or action of Quorate; `None` if there is no such module.
 fn resolve(name: &str) -> Option<String> {
+    // `quorate doc` and the completions have the actions for etcd with this prefix
+    let name = name.strip_prefix("quorate.").filter(|name| name.starts_with("etcd_")).unwrap_or(name);
     let short = short_name(name);
     if quorate_playbook::playbook::actions::is_action(short) {
         return Some(if name.contains('.') || short.starts_with("etcd_") {
