@@ -15,10 +15,10 @@
     - name: Check that -l names the learner, and that the inventory sets etcd_learner
       ansible.builtin.assert:
         that:
-          - ansible_limit is defined
+          - ansible_limit | default('') != ''
           - etcd_learner | default(false) | bool
         fail_msg: >-
-          {{ 'name the learner with -l HOST' if ansible_limit is not defined else
+          {{ 'name the learner with -l HOST' if ansible_limit | default('') == '' else
              'set `etcd_learner: true` for ' ~ inventory_hostname ~ ' in the inventory: without it, the next run of quorate sync gives it a vote' }}.
           Nothing was changed
         quiet: true

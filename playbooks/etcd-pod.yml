@@ -13,7 +13,7 @@
   tasks:
     - name: Check that the host is a pod, and that -l names it
       ansible.builtin.assert:
-        that: etcd_runtime | default('') == 'statefulset' and (ansible_limit is defined or ansible_play_hosts_all | length == 1)
+        that: etcd_runtime | default('') == 'statefulset' and (ansible_limit | default('') != '' or ansible_play_hosts_all | length == 1)
         fail_msg: >-
           {{ 'name the pod with -l HOST' if etcd_runtime | default('') == 'statefulset'
              else inventory_hostname ~ ' is not a pod of a StatefulSet: use quorate replace instead' }}. Nothing was changed

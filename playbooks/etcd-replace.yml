@@ -24,7 +24,7 @@
 
     - name: Check that -l names the member
       ansible.builtin.assert:
-        that: ansible_limit is defined or ansible_play_hosts_all | length == 1
+        that: ansible_limit | default('') != '' or ansible_play_hosts_all | length == 1
         fail_msg: name the member with -l HOST. Nothing was changed
         quiet: true
 

@@ -21,7 +21,7 @@
 
     - name: Check that -l names the members to remove
       ansible.builtin.assert:
-        that: ansible_limit is defined
+        that: ansible_limit | default('') != ''
         fail_msg: >-
           this run would remove all members of {{ etcd_cluster }}. Nothing was changed. Name the members to remove with -l HOST. To
           destroy the whole cluster: {{ lookup('quorate.command', 'destroy') }}

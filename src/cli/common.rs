@@ -514,7 +514,7 @@ impl CommonArgs {
         out
     }
 
-    /// A command line of Quorate with these options, without the values of `-e`, which may be secret.
+    /// A command line of Quorate with these options, without the values of `-e`, which may be secret, and the passwords in URLs.
     pub(crate) fn without_values(&self, words: &[String]) -> String {
         let shown = |word: &String| {
             let extras = self.extra_vars.iter().filter(|extra| !extra.is_empty());
@@ -522,7 +522,8 @@ impl CommonArgs {
             cuts.min_by_key(|(option, _)| option.len())
                 .map_or_else(|| word.clone(), |(option, extra)| format!("{option}{}", without_value(extra)))
         };
-        format!("quorate {}", words.iter().map(shown).collect::<Vec<_>>().join(" "))
+        let line = words.iter().map(shown).collect::<Vec<_>>().join(" ");
+        format!("quorate {}", quorate_playbook::secrets::without_passwords(&line))
     }
 }
 

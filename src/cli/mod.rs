@@ -74,7 +74,8 @@ pub mod status {
 /// wrong usage for an error, which goes to standard error.
 fn usage(error: &clap::Error, ansible: bool) -> u8 {
     if error.use_stderr() {
-        let text = error.render().to_string();
+        // it quotes the wrong value
+        let text = quorate_playbook::secrets::without_passwords(&error.render().to_string()).into_owned();
         quorate_report::display::err(text.trim_end());
         outcome::note_finding(&text);
         // argparse ends with 2, Quorate's own commands with 5
@@ -183,7 +184,7 @@ pub(crate) fn refuse_force(command: &clap::Command, args: &[String]) -> Result<(
     Ok(())
 }
 
-/// Parses a command line whose options have their full names.
+/// Parses a command line whose options have their full names. A flag may be repeated, as by a script that adds `--json` to advice.
 pub(crate) fn parse_exactly(
     command: clap::Command,
     name: &str,
@@ -193,6 +194,10 @@ pub(crate) fn parse_exactly(
     let has_risks = command.get_arguments().any(|arg| arg.get_id() == "allow");
     let words =
         std::iter::once(name.to_owned()).chain(if has_risks { allow::expand(args) } else { args.to_vec() });
+    let command = command.mut_args(|arg| match (arg.get_action(), arg.get_id().clone()) {
+        (clap::ArgAction::SetTrue, id) => arg.overrides_with(id),
+        _ => arg,
+    });
     command.try_get_matches_from(words).map_err(|error| {
         let status = usage(&error, ansible);
         if name == "quorate run"

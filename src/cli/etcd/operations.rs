@@ -11,6 +11,7 @@ use crate::cli::common::{CommonArgs, Subject};
 use crate::cli::error::CommandError;
 use crate::cli::{allow, outcome, plan, play, project};
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
+use quorate_inventory::Limit;
 pub(super) use table::duration;
 use table::{Argument, Effect, Flag};
 pub(crate) use table::{OPERATIONS, Operation};
@@ -179,6 +180,7 @@ impl Operation {
     fn apply(&self, matches: &ArgMatches, shape: &mut CommonArgs) -> Result<String, CommandError> {
         let given: Vec<&str> =
             matches.get_many::<String>(POSITIONAL).into_iter().flatten().map(String::as_str).collect();
+        self.refuse_empty(matches, &given, shape)?;
         let mut variables = self.variables_of_argument(&given, shape)?;
         variables.extend(self.sets.iter().copied().map(str::to_owned));
 
@@ -204,6 +206,37 @@ impl Operation {
             shape.limit.insert(0, given.join(","));
         }
         Ok(path.display().to_string())
+    }
+
+    /// An empty value, as from an unset variable of a script, would select all hosts, or turn a setting of the inventory off.
+    fn refuse_empty(
+        &self,
+        matches: &ArgMatches,
+        given: &[&str],
+        shape: &CommonArgs,
+    ) -> Result<(), CommandError> {
+        let empty = |what: &str, cure: &str| Err(CommandError::usage(format!("{what} is empty: {cure}")));
+        let names_nothing = |hosts: &str| Limit::parse(hosts).is_ok_and(|limit| limit.lacks_name());
+        let is_blank = |word: &str| word.trim().is_empty();
+
+        let has_hosts = matches!(self.argument, Argument::Hosts { .. });
+        if given.iter().any(|word| if has_hosts { names_nothing(word) } else { is_blank(word) }) {
+            return empty(
+                "an argument",
+                &format!("expected `quorate {}{}`", self.name, self.argument.usage()),
+            );
+        }
+        // a snapshot too many harms nobody, but a missing one does
+        if self.name != "backup" && shape.limit.iter().any(|hosts| names_nothing(hosts)) {
+            return empty("-l", "name the hosts, or leave it out");
+        }
+        for flag in self.flags {
+            if matches.get_raw(flag.name).into_iter().flatten().any(|word| is_blank(&word.to_string_lossy()))
+            {
+                return empty(&format!("--{}", flag.name), "give it a value, or leave it out");
+            }
+        }
+        Ok(())
     }
 
     fn playbook_for(&self, matches: &ArgMatches, given: &[&str]) -> &'static str {

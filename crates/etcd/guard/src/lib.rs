@@ -42,7 +42,7 @@ mod words;
 
 pub use change::PermittedChange;
 pub use interest::interest;
-pub use question::Intent;
+pub use question::{Intent, refuse_mistaken_purge};
 use quorate_cluster::{
     Claim, ClaimEffect, Claims, ClusterChange, GrantedStep, MemberCondition, Observation, SeenMember,
     TargetMember,

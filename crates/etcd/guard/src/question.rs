@@ -79,8 +79,7 @@ impl Guard {
         let began = Instant::now();
         let (members, mut seen) = members_on(context, cluster, reach, intent, hosts).await?;
         if intent == Intent::Purge {
-            let mistakes = context.run.shared.widening_mistakes.get().map_or(&[][..], Vec::as_slice);
-            refuse_mistaken_purge(mistakes, &members, &seen)?;
+            refuse_mistaken_purge(context, &members, &seen)?;
         }
 
         loop {
@@ -145,11 +144,12 @@ async fn members_on(
 }
 
 /// Refuses to purge a member that runs, or may run, if the command line has likely mistakes.
-fn refuse_mistaken_purge(
-    mistakes: &[String],
+pub fn refuse_mistaken_purge(
+    context: &EtcdContext,
     hosts: &[String],
     seen: &Observation,
 ) -> Result<(), RefusedStep> {
+    let mistakes = context.run.shared.widening_mistakes.get().map_or(&[][..], Vec::as_slice);
     let may_run = |host: &String| {
         let member = seen.find(&TargetMember::host(host));
         member.is_none_or(|it| !matches!(it.condition, MemberCondition::Down | MemberCondition::Unstarted))

@@ -44,6 +44,8 @@ pub struct Memory {
     pub snapshot: tokio::sync::Mutex<Option<Arc<Opened>>>,
     /// The lines of a plan about edits of the inventory that only `pgsql.yml` applies.
     pub unapplied: tokio::sync::Mutex<std::collections::BTreeSet<String>>,
+    /// The clusters in which a task in check mode would have given the user root its role.
+    pub with_foreseen_root: tokio::sync::Mutex<HashSet<String>>,
     has_changed: AtomicBool,
     has_refused: AtomicBool,
 }

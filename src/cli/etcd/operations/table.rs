@@ -342,6 +342,11 @@ fn seconds(text: &str) -> Result<String, String> {
 
 /// An off-site location for snapshots. The role takes only an absolute path for a folder.
 fn location(text: &str) -> Result<String, String> {
+    if let Some((scheme, path)) = text.split_once("://")
+        && (scheme != "s3" || path.split('/').next().is_some_and(|bucket| bucket.contains('@')))
+    {
+        return Err("expected a folder, HOST:FOLDER for ssh, or s3://BUCKET/FOLDER without a login".into());
+    }
     if text.split('/').next().is_some_and(|first| first.contains(':')) {
         return Ok(text.to_owned());
     }

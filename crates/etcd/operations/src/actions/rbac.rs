@@ -81,6 +81,8 @@ pub(super) async fn user(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
                          create it with the module etcd_role or the variable etcd_roles"
                     ))
                 })?;
+            } else if name == "root" && role == "root" {
+                call.memory.with_foreseen_root.lock().await.insert(session.cluster.name().to_owned());
             }
         }
         for role in now.iter().filter(|role| !args.bool("append") && !roles.contains(role)) {
@@ -220,7 +222,9 @@ pub(super) async fn auth(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
     }
     if wanted {
         let root = client.user("root").await.map_err(to_failure)?;
-        if !root.is_some_and(|roles| roles.iter().any(|role| role == "root")) {
+        let is_foreseen =
+            call.check && call.memory.with_foreseen_root.lock().await.contains(session.cluster.name());
+        if !is_foreseen && !root.is_some_and(|roles| roles.iter().any(|role| role == "root")) {
             return Err(TaskFailure::action(
                 "cannot turn authentication on: it could not be turned off again, since there is no user root with \
                  the role root. Create this user first: etcd_user: {name: root, roles: [root]}",

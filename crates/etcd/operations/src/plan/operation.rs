@@ -307,6 +307,7 @@ impl Progress {
         let mut plan = planned?;
         check_extra_init(session, &plan)?;
         if is_untouched {
+            check_command_line(session, &situation.seen, &plan)?;
             super::pigsty::check(session, &situation.facts, &plan)?;
             Box::pin(check_for_clients(session, asked, &situation, &mut plan)).await?;
         }
@@ -556,6 +557,17 @@ fn check_owners(session: &EtcdSession<'_>, situation: &Situation) -> Result<(), 
         }
     }
     Ok(())
+}
+
+/// The guard looks for likely mistakes only at the purge, when a member that was removed has stopped.
+fn check_command_line(session: &EtcdSession<'_>, seen: &Observation, plan: &Plan) -> Result<(), TaskFailure> {
+    let purges = plan.steps.iter().filter(|step| matches!(step, Step::MoveAside(_) | Step::Purge(_)));
+    let hosts: Vec<String> = purges.flat_map(Step::hosts).cloned().collect();
+    let context = EtcdContext::of(session.call);
+    quorate_guard::refuse_mistaken_purge(&context, &hosts, seen).map_err(|refused| {
+        session.call.memory.record_refusal();
+        refused.reported(&context)
+    })
 }
 
 /// Each step sets `etcd_init` for the role. `-e` would override that, and with `new` the role purges a member.

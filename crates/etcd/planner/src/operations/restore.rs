@@ -367,8 +367,8 @@ impl<'a> State<'a> {
         let snapshot = &request.snapshot;
         if progress.due.is_empty() || progress.has_served {
             return vec![format!(
-                "an earlier run has already restored the cluster from this snapshot. This run only finishes it, and ALL \
-                 WRITES SINCE THEN ARE KEPT. To restore the snapshot again: -e etcd_restore_token={}",
+                "WARNING: an earlier run has already restored the cluster from this snapshot. This run only finishes it, and \
+                 ALL WRITES SINCE THEN ARE KEPT. To restore the snapshot again: -e etcd_restore_token={}",
                 request.new_token
             )];
         }
