@@ -11,7 +11,8 @@ use crate::cli::common::{CommonArgs, Subject};
 use crate::cli::error::CommandError;
 use crate::cli::{allow, outcome, plan, play, project};
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches as _};
-use quorate_inventory::Limit;
+use quorate_inventory::{Limit, split_pattern};
+use std::path::Path;
 pub(super) use table::duration;
 use table::{Argument, Effect, Flag};
 pub(crate) use table::{OPERATIONS, Operation};
@@ -216,7 +217,13 @@ impl Operation {
         shape: &CommonArgs,
     ) -> Result<(), CommandError> {
         let empty = |what: &str, cure: &str| Err(CommandError::usage(format!("{what} is empty: {cure}")));
-        let names_nothing = |hosts: &str| Limit::parse(hosts).is_ok_and(|limit| limit.lacks_name());
+        // `@FILE` may be a pipe, which only the run may read
+        let is_pipe =
+            |pattern: &String| pattern.strip_prefix('@').is_some_and(|file| !Path::new(file).is_file());
+        let names_nothing = |hosts: &str| {
+            !split_pattern(hosts).iter().any(is_pipe)
+                && Limit::parse(hosts).is_ok_and(|limit| limit.lacks_name())
+        };
         let is_blank = |word: &str| word.trim().is_empty();
 
         let has_hosts = matches!(self.argument, Argument::Hosts { .. });
