@@ -24,7 +24,7 @@ THINGS = r"""
     - file: { src: "/srv/a b", dest: /srv/link, state: link }
     - file: { path: /etc/issue.net, state: absent }
     - command: { argv: [cp, "/srv/a b/it's", /srv/copied], creates: /srv/copied }
-    - copy: { dest: /etc/systemd/system/beside.service, content: "[Service]\nExecStart=/bin/sleep 1000\n[Install]\nWantedBy=multi-user.target\n" }
+    - copy: { dest: /etc/systemd/system/beside.service, content: "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n" }
     - systemd: { name: beside, state: started, enabled: true, daemon_reload: true }
 """
 
