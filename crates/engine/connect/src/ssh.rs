@@ -192,10 +192,10 @@ pub(super) fn connect_timeout(target: &Target) -> String {
 
 /// Starts a master, which goes to the background as soon as it is authenticated.
 async fn master(target: &Target, socket: &Path, persist: u64) -> Result<(), MasterError> {
-    // two names of one host may share the socket, so each attempt has a separate log
+    // two names of one host, and two runs, may share the socket, so each attempt has a separate log
     static ATTEMPTS: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
     let attempt = ATTEMPTS.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-    let log = socket.with_extension(format!("{attempt}.log"));
+    let log = socket.with_extension(format!("{}-{attempt}.log", std::process::id()));
     std::fs::remove_file(&log).ok();
     let _connecting = question::Connecting::begin();
     let mut command = detached(target);
