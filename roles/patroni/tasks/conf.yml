@@ -18,7 +18,7 @@
   vars:
     pg_mark: /etc/patroni/quorate.json
 
-- ansible.builtin.import_tasks: fence.yml
+- ansible.builtin.import_tasks: wrapper.yml
 
 # An instance demands TLS and a password only from instances that offer both. So a running cluster may need two rounds.
 - name: Let all instances offer TLS and the password of the REST API first

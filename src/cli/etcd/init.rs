@@ -292,9 +292,12 @@ fn quoted(host: &str) -> String {
 }
 
 /// The newest minor release of etcd that Quorate was tested with.
-fn newest_release() -> &'static str {
-    let newest = quorate_operations::actions::release::TESTED.last().copied().unwrap_or_default();
-    newest.rsplit_once('.').map_or(newest, |(minor, _)| minor)
+fn newest_release() -> String {
+    quorate_planner::known::KNOWN
+        .etcd
+        .releases()
+        .next()
+        .map_or_default(|newest| format!("3.{}", newest.minor))
 }
 
 fn inventory(site: &InventoryValues) -> String {
@@ -307,7 +310,7 @@ fn inventory(site: &InventoryValues) -> String {
     include_str!("../../../templates/inventory.yml.in")
         .replace("@CLUSTER@", &site.cluster)
         .replace("@HOSTS@", &hosts.join("\n"))
-        .replace("@RELEASE@", newest_release())
+        .replace("@RELEASE@", &newest_release())
         .replace("@USER@", &user)
 }
 

@@ -218,6 +218,9 @@ pub(crate) enum Cause {
         why: String,
     },
     NoBackup,
+    LacksFixes(quorate_planner::Release),
+    /// With the table's own sentence.
+    OldTable(String),
     KubeadmCertificates(Fault),
 }
 
@@ -336,6 +339,8 @@ impl Cause {
             Self::Planned(reason) => code_of(reason),
             Self::Risk(risk) => risk.code(),
             Self::Client(Fault::OldPatroni(_)) => "old-patroni",
+            Self::LacksFixes(_) => "old-etcd",
+            Self::OldTable(_) => "old-quorate",
             Self::Client(Fault::TimerStopped(_) | Fault::TimerFailed(_))
             | Self::BackupTrouble { .. }
             | Self::NoBackup => "no-backup",

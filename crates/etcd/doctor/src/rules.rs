@@ -13,6 +13,7 @@ mod membership;
 mod network;
 mod obstacles;
 mod planned;
+mod releases;
 mod risks;
 mod space;
 mod start;
@@ -54,6 +55,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     all.extend(later::findings(cluster));
     all.extend(clients::findings(cluster, &all));
     all.extend(risks::findings(cluster));
+    all.extend(releases::findings(cluster));
     for finding in &mut all {
         add_remedy(cluster, finding);
     }

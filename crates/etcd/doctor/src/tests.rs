@@ -682,6 +682,28 @@ fn proxy_that_only_the_unit_has_is_shown_also_while_the_member_works() {
 }
 
 #[test]
+fn member_that_lacks_a_fix_is_named_and_so_is_an_old_table() {
+    use quorate_planner::known::KNOWN;
+
+    let newest = KNOWN.etcd.releases().next().unwrap().to_string();
+    let mut cluster = healthy();
+    for (member, release) in cluster.members.iter_mut().zip(["3.7.1", &newest, "3.7.1"]) {
+        member.status = Some(crate::Status { release: release.to_owned(), revision: 1, size: 1, in_use: 1 });
+    }
+    let mut advice_after = |days: i64| {
+        let checked = KNOWN.checked.to_zoned_datetime(jiff::tz::TimeZone::UTC).unwrap().timestamp();
+        cluster.now = checked.as_second() + days * crate::units::DAY;
+        let all = diagnose(&cluster).advice.into_iter().filter(|it| it.code.starts_with("old-"));
+        all.map(|it| (it.code, it.hosts.join(" "), it.evidence.join("\n"))).collect::<Vec<_>>()
+    };
+
+    let [(code, hosts, evidence)] = &advice_after(90)[..] else { panic!("not one piece of advice") };
+    assert_eq!((*code, hosts.as_str()), ("old-etcd", "h1 h3"));
+    assert!(evidence.contains("after a defragmentation") && evidence.contains("`range_end`"), "{evidence}");
+    assert_eq!(advice_after(91).iter().map(|it| it.0).collect::<Vec<_>>(), ["old-etcd", "old-quorate"]);
+}
+
+#[test]
 fn risks_of_postgres_are_advice_that_gives_way_to_broken_clients() {
     use quorate_planner::clients::{Fault, risks::Risk};
 

@@ -74,6 +74,8 @@ struct Item {
     scope: String,
     /// An election or a promotion was asked for; a run has noted its end.
     is_ordered: bool,
+    /// The virtual IP has come back to the host that it has just left.
+    is_return: bool,
 }
 
 /// The field `timeline` of `quorate doctor --json`. Times are in seconds since 1970.
@@ -113,7 +115,18 @@ impl Past {
 impl Item {
     fn new(at: f64, program: Program, kind: Kind, host: &str) -> Self {
         let (detail, hosts, scope) = (String::new(), vec![host.to_owned()], String::new());
-        Self { at, until: at, count: 1, program, kind, detail, hosts, scope, is_ordered: false }
+        Self {
+            at,
+            until: at,
+            count: 1,
+            program,
+            kind,
+            detail,
+            hosts,
+            scope,
+            is_ordered: false,
+            is_return: false,
+        }
     }
 
     /// Whether one of them happened at most so many seconds before or after the other.
@@ -123,8 +136,9 @@ impl Item {
 
     fn is_trouble(&self) -> bool {
         use Kind::{AddressLeft, AddressTaken, Boot, Order, Pause, Run, Start, Stop};
-        !self.is_ordered
-            && !matches!(self.kind, Run | Boot | Stop | Start | Order | Pause | AddressTaken | AddressLeft)
+        let is_usual =
+            matches!(self.kind, Run | Boot | Stop | Start | Order | Pause | AddressTaken | AddressLeft);
+        self.is_return || !self.is_ordered && !is_usual
     }
 }
 
@@ -225,19 +239,32 @@ fn items(cluster: &Cluster, past: &Past) -> Vec<Item> {
 
 /// Marks what was asked for, and gives each run its end.
 fn with_orders(all: &[Item]) -> Vec<Item> {
-    let mark = |item: &Item| {
-        let mut item = item.clone();
+    let mark = |own: &Item| {
+        let has_moved_since = |at: f64| {
+            let is_alike = |it: &&Item| (it.kind, &it.scope) == (own.kind, &own.scope);
+            all.iter().filter(is_alike).any(|it| it.hosts != own.hosts && (at..own.at).contains(&it.at))
+        };
+        let mut item = own.clone();
         let term = |it: &Item| it.detail.parse::<u64>().unwrap_or_default();
         let mut near = all.iter().filter(|it| it.is_near(&item, 2.0 * NEAR));
         item.is_ordered = match item.kind {
             Kind::Election | Kind::NewLeader => {
                 near.any(|it| it.kind == Kind::Handover && term(it) + 1 == term(&item))
             }
-            Kind::Promotion => {
-                near.any(|it| it.kind == Kind::Order && it.scope == item.scope && it.at <= item.at + 5.0)
-            }
+            // An order is used up by the first promotion after it.
+            Kind::Promotion => near.any(|it| {
+                it.kind == Kind::Order
+                    && it.scope == item.scope
+                    && it.at <= item.at + 5.0
+                    && !has_moved_since(it.at)
+            }),
             _ => false,
         };
+        item.is_return = item.kind == Kind::AddressTaken
+            && all.iter().any(|it| {
+                let is_before = it.at <= item.at && it.is_near(&item, NEAR);
+                it.kind == Kind::AddressLeft && it.hosts == item.hosts && is_before && !has_moved_since(it.at)
+            });
         let ends = |it: &&Item| it.kind == Kind::RunEnd && it.detail == item.detail && it.at >= item.at;
         if let Some(end) = all.iter().find(ends).filter(|_| item.kind == Kind::Run) {
             (item.until, item.is_ordered) = (end.at, true);
@@ -287,6 +314,8 @@ fn is_explained(item: &Item, all: &[Item]) -> bool {
             here(NEAR, &[Kind::Start, Kind::Demotion, Kind::Order]).any(|it| it.program == Program::Patroni)
         }
         Kind::NoEtcd => is_in_run,
+        // A new vip-manager gives the address up before its first read.
+        Kind::AddressKept => is_in_run || here(5.0, &[Kind::Stop, Kind::Crash]).next().is_some(),
         Kind::Order => near(2.0 * NEAR, &[Kind::Promotion]).any(|it| it.scope == item.scope),
         Kind::AddressLeft => near(NEAR, &[Kind::AddressTaken]).any(|it| it.scope == item.scope),
         Kind::AddressTaken => is_in_run && near(NEAR, &[Kind::Promotion]).next().is_none(),
@@ -299,11 +328,12 @@ fn folded(items: &[Item], gap: f64) -> Vec<Item> {
     let mut all: Vec<Item> = Vec::new();
     for item in items {
         let is_alike = |it: &&mut Item| {
-            (it.program, it.kind, it.is_ordered, &it.scope)
-                == (item.program, item.kind, item.is_ordered, &item.scope)
+            (it.program, it.kind, it.is_ordered, it.is_return, &it.scope)
+                == (item.program, item.kind, item.is_ordered, item.is_return, &item.scope)
         };
         // Each new primary counts, unless the screen is full.
-        let is_single = matches!(item.kind, Kind::Promotion | Kind::AddressTaken) && gap < GAPS[1];
+        let is_single =
+            matches!(item.kind, Kind::Promotion | Kind::AddressTaken) && !item.is_return && gap < GAPS[1];
         let has_text = matches!(item.kind, Kind::Run | Kind::Alarm | Kind::NewLeader);
         let is_twin = |it: &Item| {
             (!has_text || it.detail == item.detail)

@@ -188,6 +188,9 @@ pub struct VipManager {
     /// The unit `vip-manager-recheck.path` is enabled.
     #[serde(default)]
     pub is_rechecked: bool,
+    /// It finds the `ip` of `pgsql.yml` first.
+    #[serde(default)]
+    pub is_held: bool,
     /// The release of the installed program.
     pub release: String,
 }

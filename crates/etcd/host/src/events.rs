@@ -108,6 +108,8 @@ pub enum Kind {
     AddressTaken,
     /// It has given it up.
     AddressLeft,
+    /// It wanted to, and the `ip` of `pgsql.yml` has refused that.
+    AddressKept,
 }
 
 /// One event, or a row of equal ones.
@@ -164,9 +166,11 @@ impl Program {
                 ("Error communicating with DCS", Kind::NoEtcd),
                 ("Postgresql is not running", Kind::PostgresDown),
             ],
-            Self::VipManager => {
-                &[("Configuring address ", Kind::AddressTaken), ("Removing address ", Kind::AddressLeft)]
-            }
+            Self::VipManager => &[
+                ("Configuring address ", Kind::AddressTaken),
+                ("Removing address ", Kind::AddressLeft),
+                (" stays, since Patroni still leads", Kind::AddressKept),
+            ],
             Self::System => &[("Startup finished in ", Kind::Boot)],
             Self::Quorate => &[(BEGINS, Kind::Run), (ENDS, Kind::RunEnd)],
         };
@@ -205,8 +209,23 @@ impl Program {
 impl Log {
     /// Adds an event that is not older than those of its program before it. Of slow fsyncs in a row, the worst is kept.
     pub fn add(&mut self, age: f64, program: Program, (kind, detail): (Kind, String)) {
-        let is_row =
-            matches!(kind, Kind::SlowDisk | Kind::Pause | Kind::NoEtcd | Kind::PostgresDown | Kind::Crash);
+        // vip-manager logs a removal before it tries it.
+        if kind == Kind::AddressKept
+            && let Some(attempt) = self.events.iter().rposition(|it| it.program == program)
+            && self.events[attempt].kind == Kind::AddressLeft
+        {
+            self.events.remove(attempt);
+        }
+
+        let is_row = matches!(
+            kind,
+            Kind::SlowDisk
+                | Kind::Pause
+                | Kind::NoEtcd
+                | Kind::PostgresDown
+                | Kind::Crash
+                | Kind::AddressKept
+        );
         let last = self.events.iter_mut().rev().take(20).find(|it| (it.program, it.kind) == (program, kind));
         match last.filter(|it| is_row && (0.0..=REPEAT).contains(&(it.age - it.lasted - age))) {
             Some(row) => {

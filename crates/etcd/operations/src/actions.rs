@@ -18,7 +18,7 @@ pub(crate) mod patroni;
 mod pod;
 mod purge;
 mod rbac;
-pub mod release;
+mod release;
 pub mod settings;
 pub(crate) mod snapshot;
 

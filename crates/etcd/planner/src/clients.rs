@@ -32,12 +32,13 @@ mod unknown;
 
 use std::collections::BTreeMap;
 
+use crate::known::{Behaviour, KNOWN, PatroniFault, dotted};
+
 pub use cures::{Adviser, Next};
 pub use faults::{Fault, Severity, faults};
 pub use keys::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Standby, release};
 pub use obstacle::Obstacle;
 pub use program::{Astray, Program};
-pub use quorate_settings::releases::{Behaviour, Hole, dotted};
 pub use unknown::{Owner, Seen, Unknown};
 
 /// All facts about the clients of one etcd cluster.
@@ -288,6 +289,8 @@ pub struct VipManager {
     pub other_name: Option<String>,
     /// A unit of `pgsql.yml` restarts it if the address does not follow the role of PostgreSQL.
     pub is_rechecked: bool,
+    /// It runs with the `ip` of `pgsql.yml`, which leaves the address on the host while Patroni leads there.
+    pub is_held: bool,
     /// The virtual IP.
     pub address: String,
     /// The host has the virtual IP.
@@ -339,15 +342,15 @@ impl Patroni {
 }
 
 impl VipManager {
-    /// Whether it gives up the virtual IP while etcd has no leader, even if Patroni keeps the primary.
-    pub fn needs_leader(&self) -> bool {
-        !self.endpoints.is_empty() && Behaviour::VIP_NEEDS_LEADER.is_in(&self.release)
+    /// Whether it gives up the virtual IP if a read from etcd fails, even if Patroni keeps the primary.
+    pub fn yields_to_errors(&self) -> bool {
+        !self.endpoints.is_empty() && !self.is_held && KNOWN.vip_manager.yields_to_errors.is_in(&self.release)
     }
 
     /// Whether it runs, and is not known to watch again after a member has stopped.
     pub fn may_lose_watch(&self) -> bool {
         let watches = self.process.is_some() && !self.endpoints.is_empty() && !self.uses_v2;
-        watches && !Behaviour::VIP_WATCHES_AGAIN.is_in(&self.release)
+        watches && !KNOWN.vip_manager.watches_again.is_in(&self.release)
     }
 
     /// What is wrong with it that a restart may fix.
@@ -427,7 +430,7 @@ impl Clients {
     }
 
     /// Whether authentication is on, and a member has this behaviour.
-    pub(crate) fn has_auth_with(&self, behaviour: Behaviour) -> bool {
+    pub(crate) fn has_auth_with(&self, behaviour: &Behaviour) -> bool {
         self.auth.as_ref().is_some_and(|auth| auth.enabled)
             && self.releases.iter().any(|it| it.has(behaviour))
     }
@@ -438,10 +441,10 @@ impl Clients {
         let release = self.release(patroni);
         patroni.api == Api::V3
             && patroni.state != UnitState::Unreachable
-            && self.has_auth_with(Behaviour::LIST_NEEDS_LOGIN)
+            && self.has_auth_with(&KNOWN.etcd.list_needs_login)
             && !(patroni.has_tls && self.auth.as_ref().is_some_and(|auth| auth.takes_certificates))
             && !release.is_empty()
-            && !Behaviour::PATRONI_LOGS_IN_FIRST.is_in(release)
+            && !PatroniFault::LosesLogin.fix().is_in(release)
     }
 
     /// The settings of a Patroni's cluster: from etcd, or else as the Patroni last saw them.

@@ -32,6 +32,7 @@ pub mod facts;
 mod finding;
 mod findings;
 mod inventory;
+pub mod known;
 pub mod naming;
 mod operation;
 mod operations;

@@ -1,4 +1,4 @@
-//! What a release means: which settings it reads, and under which name, and what it demands of its clients.
+//! What a release means: which settings it reads, and under which name.
 //!
 //! In: settings, and a minor release of etcd 3. Out: the [`Changes`] that keep them in effect under that release.
 //!
@@ -6,7 +6,7 @@
 
 mod table;
 
-pub use table::{HOLES, KEYS, SECURITY};
+pub use table::{KEYS, SECURITY};
 
 use table::{FEATURES, RENAMED, SPELLINGS};
 
@@ -39,54 +39,6 @@ pub type Known = (&'static str, Kind, u32, u32);
 pub const NEWEST: u32 = 7;
 const GATES: &str = "feature-gates";
 const EXPERIMENTAL: &str = "experimental-";
-
-/// Something that a program does from certain releases on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Behaviour {
-    /// The first release with it in each line of releases, the oldest first. All later lines have it, too.
-    pub since: &'static [[u32; 3]],
-    /// Where that is written.
-    pub source: &'static str,
-}
-
-/// A way in which a user of etcd gets past its permissions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Hole {
-    /// What the user can do.
-    pub allows: &'static str,
-    /// The releases without it.
-    pub fix: Behaviour,
-}
-
-impl Behaviour {
-    /// Whether the release with these numbers has it. Two numbers mean the newest release of their line.
-    pub fn is_in(self, release: &[u32]) -> bool {
-        let Some(line) = release.get(..2) else { return false };
-        match self.since.iter().find(|first| first[..2] == *line) {
-            Some(first) => release.get(2).is_none_or(|patch| *patch >= first[2]),
-            None => self.since.last().is_some_and(|first| first[..2] < *line),
-        }
-    }
-
-    /// The first patch release with it in a line of etcd 3, if that line had some without it.
-    pub fn first_patch(self, minor: u32) -> Option<u32> {
-        self.since.iter().find(|first| first[..2] == [3, minor]).map(|first| first[2])
-    }
-
-    /// The first releases with it, such as `3.3.9, 4.0.8 or 4.1.1`.
-    pub fn first_releases(self) -> String {
-        let all: Vec<String> = self.since.iter().map(|first| dotted(first)).collect();
-        match all.split_last() {
-            Some((last, earlier @ [_, ..])) => format!("{} or {last}", earlier.join(", ")),
-            _ => all.concat(),
-        }
-    }
-}
-
-/// The numbers of a release as its name.
-pub fn dotted(release: &[u32]) -> String {
-    release.iter().map(u32::to_string).collect::<Vec<_>>().join(".")
-}
 
 /// What becomes of a member's settings under another release.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

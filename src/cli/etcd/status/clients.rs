@@ -4,7 +4,8 @@
 
 use quorate_planner::clients::apps::App;
 use quorate_planner::clients::kubernetes::{ApiServer, ApiState};
-use quorate_planner::clients::{Api, Clients, ClusterKeys, Patroni, UnitState, WantedClients, dotted};
+use quorate_planner::clients::{Api, Clients, ClusterKeys, Patroni, UnitState, WantedClients};
+use quorate_planner::known::dotted;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
 

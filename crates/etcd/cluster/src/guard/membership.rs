@@ -1,6 +1,6 @@
 //! Rules for changes of the member list.
 
-use quorate_planner::clients::Behaviour;
+use quorate_planner::known::KNOWN;
 
 use super::{DecisionInput, GrantNote, GrantedStep, TargetMember};
 use crate::endpoint::{Endpoint, same_place};
@@ -137,5 +137,5 @@ impl DecisionInput<'_> {
 /// Whether MemberUpdate in this release keeps a learner a learner.
 pub(super) fn keeps_learners(version: &str) -> bool {
     let release = quorate_planner::clients::release(version.split(['-', '+']).next().unwrap_or_default());
-    release.len() == 3 && Behaviour::UPDATE_KEEPS_LEARNER.is_in(&release)
+    release.len() == 3 && KNOWN.etcd.update_keeps_learner.is_in(&release)
 }

@@ -283,6 +283,8 @@ impl fmt::Display for Cause {
             }
             Self::NoLogin => say!("its keys were not read, and the data of its members was not compared"),
             Self::BackupTrouble { why } => say!("{why}"),
+            Self::LacksFixes(release) => say!("etcd {release} lacks fixes for its data or its permissions"),
+            Self::OldTable(why) => f.write_str(why),
             Self::NoBackup => say!("the cluster seems to have no recent backup"),
         }
     }

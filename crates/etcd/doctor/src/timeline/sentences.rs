@@ -46,6 +46,12 @@ pub(super) fn of(item: &Item) -> String {
         Kind::Promotion if *is_ordered => format!("switchover of {scope} to {last}"),
         Kind::Promotion => format!("FAILOVER of {scope} to {last}"),
         Kind::Pause => format!("{scope} was paused"),
+        Kind::AddressTaken if item.is_return => {
+            format!("the virtual IP of {scope} left {hosts}, and came back")
+        }
+        Kind::AddressKept => {
+            format!("vip-manager on {hosts} could not read etcd, and the virtual IP of {scope} stayed")
+        }
         Kind::AddressTaken => format!("the virtual IP of {scope} went to {last}"),
         Kind::AddressLeft => format!("the virtual IP of {scope} left {hosts}"),
     };

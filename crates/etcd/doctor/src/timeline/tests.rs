@@ -1,7 +1,7 @@
 use super::*;
 use Kind::{
-    AddressLeft, AddressTaken, Alarm, Crash, Demotion, Election, Handover, NewLeader, Order, Pause,
-    PostgresDown, Promotion, Run, RunEnd, SlowDisk, Start, Stop,
+    AddressKept, AddressLeft, AddressTaken, Alarm, Crash, Demotion, Election, Handover, NewLeader, Order,
+    Pause, PostgresDown, Promotion, Run, RunEnd, SlowDisk, Start, Stop,
 };
 use Program::{Etcd, Patroni, Quorate, VipManager};
 
@@ -142,4 +142,42 @@ fn time_without_logs_is_not_called_quiet() {
     assert_eq!(heading(Reading::unavailable("off")), format!("{quiet} (some logs could not be read)."));
     let young = Log { reach: Some(NOW - 600.0), ..Log::default() };
     assert_eq!(heading(Reading::Seen(young)), format!("{quiet} (some logs begin at 1970-01-01 01:10)."));
+}
+
+#[test]
+fn address_that_comes_back_or_stays_has_not_gone_anywhere() {
+    let (lines, has_trouble) = lines(
+        &[
+            (100, "a", VipManager, AddressLeft, ""),
+            (101, "a", VipManager, AddressTaken, ""),
+            (104, "a", VipManager, AddressLeft, ""),
+            (105, "a", VipManager, AddressTaken, ""),
+            (900, "a", VipManager, AddressLeft, ""),
+            (901, "a", VipManager, AddressKept, ""),
+            (904, "a", VipManager, AddressLeft, ""),
+            (905, "a", VipManager, AddressKept, ""),
+        ],
+        Vec::new(),
+    );
+    assert!(has_trouble);
+    assert_eq!(
+        lines,
+        [
+            "00:01:41  the virtual IP of db left a, and came back (2 times within 10 s)",
+            "00:15:01  vip-manager on a could not read etcd, and the virtual IP of db stayed (2 times within 10 s)",
+        ]
+    );
+}
+
+#[test]
+fn failover_soon_after_a_switchover_was_not_ordered() {
+    let events = [
+        (100, "a", Patroni, Order, ""),
+        (102, "b", Patroni, Promotion, ""),
+        (135, "a", Patroni, Promotion, ""),
+    ];
+    assert_eq!(
+        lines(&events, Vec::new()).0,
+        ["00:01:42  switchover of db to b", "00:02:15  FAILOVER of db to a"]
+    );
 }

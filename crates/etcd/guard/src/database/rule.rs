@@ -192,7 +192,7 @@ mod tests {
             position: Some(1 << 30),
             no_failover: false,
             no_sync: false,
-            is_fenced: false,
+            corrections: Vec::new(),
         };
         let keys = ClusterKeys {
             members: ["p", "a", "b"].map(|name| (name.to_owned(), key(name))).into(),

@@ -208,10 +208,10 @@ pub static SPECS: &[Spec] = &[
         Param::int("timeout").default_int(60).doc("Seconds to wait while another run holds the lock."),
     ]),
     Spec::new("etcd_release", "Download the programs of an official etcd release to the controller").collection("quorate").params(&[
-        Param::str("version").doc("The version, such as `3.6.14`. `3.6` means the newest 3.6 release in a folder or, with a URL, the newest one that Quorate was tested with. Optional with `files`."),
+        Param::str("version").doc("The version, such as `3.6.14`. `3.6` means the newest 3.6 release that Quorate knows, and that `url` has. Optional with `files`."),
         Param::str("url").default_str("https://github.com/etcd-io/etcd/releases/download").doc("URL, or folder on the controller, that has the releases as `vX.Y.Z/etcd-vX.Y.Z-linux-ARCH.tar.gz`, with `SHA256SUMS` beside each tarball."),
         Param::list("files", ParamType::Path).default(ConstValue::List(&[])).doc("Tarballs on the controller to use instead of `url`, with the file names of the release page. If `SHA256SUMS` exists beside a tarball, its checksum is verified."),
-        Param::list("checksums", ParamType::Str).default(ConstValue::List(&[])).doc("SHA-256 of builds of your own. Any other tarball of a tested release has to be the official one. The environment variable `QUORATE_ETCD_CHECKSUMS` names more, separated by white space."),
+        Param::list("checksums", ParamType::Str).default(ConstValue::List(&[])).doc("SHA-256 of builds of your own. Any other tarball of a release that Quorate knows has to be the official one. The environment variable `QUORATE_ETCD_CHECKSUMS` names more, separated by white space."),
         Param::str("machine").doc("Architecture of the host, as printed by `uname -m`. Default: that of the controller."),
         Param::path("cache").doc("Folder on the controller for the unpacked programs. Existing programs are not downloaded again. Default: that of `etcd_release_cache`."),
     ]),

@@ -12,8 +12,9 @@ use quorate_cluster::{ClusterSpec, EtcdError, MemberClient, Observation};
 use quorate_planner::clients::configuration::File;
 use quorate_planner::clients::endpoints::{Known, pair};
 use quorate_planner::clients::{
-    Behaviour, ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Standby, Unlisted, release,
+    ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, Standby, Unlisted, release,
 };
+use quorate_planner::known::KNOWN;
 use quorate_planner::{Reason, Release};
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, from_json_str, to_json};
@@ -89,7 +90,7 @@ impl<'a> Store<'a> {
     pub async fn rejects_old_tokens(&mut self) -> Result<bool, TaskFailure> {
         let has_auth = self.has_auth().await?;
         let may_be_new = |seen: &Observation| {
-            releases(seen).iter().any(|it| it.has(Behaviour::REJECTS_OLD_TOKEN))
+            releases(seen).iter().any(|it| it.has(&KNOWN.etcd.rejects_old_token))
                 || seen.members.iter().any(|it| it.status.is_none())
         };
         Ok(has_auth && self.connection.iter().any(|(_, seen)| may_be_new(seen)))
@@ -371,7 +372,10 @@ async fn member(client: &MemberClient, key: &KeyValue) -> Result<Option<MemberKe
             || tag("sync_priority").and_then(Value::as_int).is_some_and(|it| it <= 0),
             Value::is_truthy,
         ),
-        is_fenced: data.get("fenced").is_some_and(Value::is_truthy),
+        corrections: data
+            .get("wrapper")
+            .and_then(Value::as_list)
+            .map_or_default(|all| all.iter().map(quorate_value::str_of).collect()),
     }))
 }
 

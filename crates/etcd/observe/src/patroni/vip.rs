@@ -154,6 +154,7 @@ pub(super) fn attach(
             .or_else(|| Some(host.hostname.clone()))
             .filter(|name| uses_etcd && !managed && !key.is_empty() && *name != instance.name),
         is_rechecked: found.is_rechecked,
+        is_held: found.is_held,
         is_connected: !service.connections.is_empty(),
         address: settings.text(&["ip"]).unwrap_or_default(),
         has_address: settings

@@ -43,12 +43,13 @@ use quorate_observe::session::{EtcdSession, PAUSE, message};
 use quorate_observe::{EtcdCall, clients, drain};
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, needs_pause, next_restart};
-use quorate_planner::clients::{Api, ClusterKeys, MemberKey, Seen, UnitState, auth, operations};
+use quorate_planner::clients::{Api, ClusterKeys, Seen, UnitState, auth, operations};
 use quorate_planner::command::{REFRESH, STATUS};
+use quorate_planner::known::PatroniFault;
 use quorate_planner::risk::BROKEN_CLIENTS;
 use quorate_run::task::TaskFailure;
 use quorate_value::quote::shell;
-use quorate_value::{Dict, Value, dict};
+use quorate_value::{Dict, Value, dict, str_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -365,7 +366,7 @@ impl Work<'_> {
         }
         let resumed = self.resume(instances).await;
         restarted.and(resumed)?;
-        self.check_fences(instances).await?;
+        self.check_wrappers(instances).await?;
         if let Err(failure) = self.place_address(instances, &history).await {
             return Err(self.take_edits_back(all, failure).await);
         }
@@ -487,25 +488,31 @@ impl Work<'_> {
         instance.managed || self.adopts && operations::restartable(instance).is_ok()
     }
 
-    /// Whether a Patroni could overwrite the key of another primary, although this run has installed its fence.
-    fn lacks_fence(&self, instance: &Instance, keys: &ClusterKeys) -> bool {
-        let task = value(&self.context.scope(&instance.host), "pg_fence");
-        task.is_some_and(|it| it.get("skipped").is_none())
-            && keys.members.len() > 1
-            && keys.members.get(&instance.name).is_some_and(MemberKey::may_retake_leader)
+    /// The corrections that a Patroni would get at its next start; `None` if this run has not asked its host.
+    fn offered_corrections(&self, instance: &Instance) -> Option<Vec<String>> {
+        let offered = value(&self.context.scope(&instance.host), "pg_corrections")?;
+        Some(offered.as_list()?.iter().map(str_of).collect())
     }
 
-    /// Whether a Patroni with a login needs the fence that this run has written. Unlike one that would lose rows, it may run without.
-    fn gains_fence(&self, instance: &Instance, keys: &ClusterKeys) -> bool {
-        let task = value(&self.context.scope(&instance.host), "pg_fence");
-        task.is_some_and(|it| it.get("changed").is_some_and(Value::is_truthy))
-            && instance.user.is_some()
-            && keys.members.get(&instance.name).is_some_and(MemberKey::may_lose_login)
+    fn lacks_correction(&self, instance: &Instance, keys: &ClusterKeys) -> bool {
+        let offered = self.offered_corrections(instance).unwrap_or_default();
+        keys.members
+            .get(&instance.name)
+            .is_some_and(|key| offered.iter().any(|it| !key.corrections.contains(it)))
     }
 
-    async fn check_fences(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
+    /// A Patroni may run without its wrapper, unless it could then overwrite the key of another primary.
+    async fn check_wrappers(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
         let keys = self.store.read(&instances[0].prefix).await?;
-        match instances.iter().find(|it| !self.call.check && it.runs() && self.lacks_fence(it, &keys)) {
+        let loses_rows = |it: &&Instance| {
+            self.offered_corrections(it).is_some()
+                && keys.members.len() > 1
+                && keys
+                    .members
+                    .get(&it.name)
+                    .is_some_and(|key| key.is_known_to_have(PatroniFault::RetakesLeader))
+        };
+        match instances.iter().filter(|it| !self.call.check && it.runs()).find(loses_rows) {
             Some(Instance { facts, .. }) => Err(TaskFailure::action(format!(
                 "Patroni on {} is older than 3.0.3, and can lose confirmed rows, since its unit does not start \
                  /usr/local/lib/quorate/patroni. Delete the other ExecStart that `systemctl cat patroni` shows there, or \
@@ -542,9 +549,7 @@ impl Work<'_> {
             {
                 Some("etcd was restored or rebuilt")
             }
-            () if self.lacks_fence(instance, keys) || self.gains_fence(instance, keys) => {
-                Some("it has started without its fence")
-            }
+            () if self.lacks_correction(instance, keys) => Some("it has started without its present wrapper"),
             () => None,
         }
     }

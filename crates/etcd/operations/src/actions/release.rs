@@ -3,18 +3,19 @@
 //! In: a release, and the source of its tarballs: a URL, a directory, or files. Out: the unpacked programs in a cache.
 //!
 //! **Invariant:** a directory of the cache with its final name is complete, and comes from a tarball that matches its
-//! checksum in `SHA256SUMS`, if that has one. A tested release is also the official tarball, or one whose checksum the user names.
+//! checksum in `SHA256SUMS`, if that has one. A release of `releases.toml` is also the official tarball, or one whose checksum the user names.
 //!
-//! Not here: copying the programs to hosts, and which of them a member runs (role `etcd`).
+//! Not here: which releases a minor version can mean ([`minor`]), copying the programs to hosts, and which of them a member runs (role `etcd`).
 
 mod error;
 mod meter;
-mod official;
+mod minor;
 
 use super::checked;
 use quorate_http::{self as http, HttpRequest};
 use quorate_module::files::Algorithm;
 use quorate_observe::EtcdCall;
+use quorate_planner::known::KNOWN;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use std::collections::HashMap;
@@ -30,9 +31,8 @@ use error::{ReadError, ReleaseError};
 /// Programs of a release. Releases before 3.5 have no `etcdutl`.
 const PROGRAMS: &[&str] = &["etcd", "etcdctl", "etcdutl"];
 const SUMS: &str = "SHA256SUMS";
-/// For each minor release, the last patch release that passed an upgrade on lab hosts. A release page has no way to find
-/// the newest one, so `3.6` means this one there.
-pub const TESTED: &[&str] = &["3.5.33", "3.6.14", "3.7.1"];
+/// Names the checksums of own builds for all projects of a machine. It may have the content of a `SHA256SUMS`.
+const CHECKSUMS: &str = "QUORATE_ETCD_CHECKSUMS";
 
 /// The time before the second attempt of a download. The third one follows after twice as long.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -64,6 +64,8 @@ pub(super) async fn release(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         .filter(|(name, _)| name.to_lowercase().ends_with("_proxy") || name.starts_with("SSL_CERT_"))
         .collect();
     environment.extend(call.environment.iter().cloned());
+    let mut checksums = args.strings("checksums");
+    checksums.extend(std::env::var(CHECKSUMS).unwrap_or_default().split_whitespace().map(str::to_owned));
     let wanted = ReleaseRequest {
         version: args.text("version").trim().trim_start_matches('v').to_owned(),
         architecture: architecture(args.nonempty("machine").unwrap_or(std::env::consts::ARCH).trim())
@@ -72,7 +74,7 @@ pub(super) async fn release(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         cache: args
             .nonempty("cache")
             .map_or_else(|| quorate_vars::shipped::cache().join("etcd"), PathBuf::from),
-        checksums: official::named(args.strings("checksums")),
+        checksums,
         check: call.check,
         environment,
         meter: Arc::default(),
@@ -141,48 +143,53 @@ impl ReleaseRequest {
         match &self.source {
             Source::Files(files) => self.read_file(files),
             Source::Folder(folder) => {
-                let version = self.newest(folder)?;
-                let folder = folder.join(format!("v{version}"));
-                self.read_page(&version, &folder.display().to_string(), |name| {
-                    Ok(Box::new(File::open(folder.join(name))?))
+                let there = minor::in_folder(folder)?;
+                let read = |version: &str| {
+                    let folder = folder.join(format!("v{version}"));
+                    self.read_page(version, &folder.display().to_string(), |name| {
+                        Ok(Box::new(File::open(folder.join(name))?))
+                    })
+                };
+                self.read_newest(&there, read).map_err(|error| match error.absent_release() {
+                    Some(version) if !there.iter().any(|it| it == version) => ReleaseError::NotInFolder {
+                        folder: folder.display().to_string(),
+                        version: version.to_owned(),
+                        there,
+                    },
+                    _ => error,
                 })
             }
-            Source::Web(url) => {
-                let fits =
-                    |tested: &&&str| tested.rsplit_once('.').is_some_and(|(minor, _)| minor == self.version);
-                let version = match TESTED.iter().find(fits) {
-                    Some(tested) => *tested,
-                    None if is_full_version(&self.version) => self.version.as_str(),
-                    None => return Err(ReleaseError::NotFullVersion(self.version.clone())),
-                };
+            Source::Web(url) => self.read_newest(&[], |version| {
                 let page = format!("{url}/v{version}");
                 self.read_page(version, &without_password(&page), |name| {
                     self.download(&format!("{page}/{name}"))
                 })
-            }
+            }),
         }
     }
 
-    /// Finds the newest release in a directory: `3.6` means the newest 3.6 there.
-    fn newest(&self, folder: &Path) -> Result<String, ReleaseError> {
-        let entries = std::fs::read_dir(folder).map_err(ReleaseError::at(folder.display()))?;
-        let mut there: Vec<String> = entries
-            .flatten()
-            .filter_map(|entry| Some(entry.file_name().to_str()?.strip_prefix('v')?.to_owned()))
-            .filter(|version| is_full_version(version))
-            .collect();
-        there.sort_by_key(|version| numbers(version));
-        let fits = |version: &&String| {
-            **version == self.version || version.starts_with(&format!("{}.", self.version))
-        };
-        match there.iter().rfind(fits) {
-            Some(newest) => Ok(newest.clone()),
-            None => Err(ReleaseError::NotInFolder {
-                folder: folder.display().to_string(),
-                version: self.version.clone(),
-                there,
-            }),
+    /// Gets the newest release that the version can mean, and that the source has. A source that can be listed has those in `there`.
+    fn read_newest(
+        &self,
+        there: &[String],
+        read: impl Fn(&str) -> Result<Dict, ReleaseError>,
+    ) -> Result<Dict, ReleaseError> {
+        let mut absent = None;
+        for version in minor::meanings(&self.version) {
+            match read(&version) {
+                Ok(mut result) => {
+                    let warnings =
+                        minor::warnings(&self.version, &version, there, jiff::ZonedDateTime::now().date());
+                    if !warnings.is_empty() {
+                        result.insert("warnings", warnings.iter().map(Value::from).collect::<Value>());
+                    }
+                    return Ok(result);
+                }
+                Err(error) if error.absent_release().is_some() => absent = absent.or(Some(error)),
+                Err(error) => return Err(error),
+            }
         }
+        Err(absent.unwrap_or_else(|| ReleaseError::NotFullVersion(self.version.clone())))
     }
 
     fn read_page(
@@ -226,7 +233,7 @@ impl ReleaseRequest {
         let url = format!("{page}/{name}");
         io::copy(&mut read(&name).map_err(ReleaseError::at(&url))?, &mut tarball.as_file())
             .map_err(|why| ReleaseError::Interrupted { url: url.clone(), why })?;
-        self.verify(&digest(tarball.path())?, &name, Some(&sum), &url)?;
+        self.verify(&digest(tarball.path())?, version, Some(&sum), &url)?;
         let programs = self.unpack(tarball.path(), &folder, &url)?;
         Ok(self.result(version, &programs, true))
     }
@@ -255,7 +262,7 @@ impl ReleaseRequest {
         let has = digest(path)?;
         let beside =
             std::fs::read_to_string(path.with_file_name(SUMS)).ok().and_then(|sums| sum_of(&sums, &name));
-        self.verify(&has, &name, beside.as_deref(), &shown)?;
+        self.verify(&has, &version, beside.as_deref(), &shown)?;
         // a custom build may have the same version as another one, so the directory's name has a part of the checksum
         let short: String = has.chars().take(12).collect();
         let folder =
@@ -271,14 +278,20 @@ impl ReleaseRequest {
         Ok(self.result(&version, &programs, true))
     }
 
-    /// Compares the checksum that the tarball with this name `has` with the one `beside` it, and with the official one.
-    fn verify(&self, has: &str, name: &str, beside: Option<&str>, shown: &str) -> Result<(), ReleaseError> {
+    /// Compares the checksum that the tarball of this version `has` with the one `beside` it, and with the official one.
+    fn verify(
+        &self,
+        has: &str,
+        version: &str,
+        beside: Option<&str>,
+        shown: &str,
+    ) -> Result<(), ReleaseError> {
         let differs = |sum: &&str| !has.eq_ignore_ascii_case(sum);
         let (shown, is_named) = (shown.to_owned(), self.checksums.iter().any(|sum| !differs(&sum.as_str())));
         if let Some(wanted) = beside.filter(differs) {
             return Err(ReleaseError::Damaged { shown, has: has.to_owned(), wanted: wanted.to_owned() });
         }
-        match official::checksum(name).filter(differs) {
+        match KNOWN.etcd.checksum(version, &self.architecture).filter(differs) {
             Some(official) if !is_named => {
                 Err(ReleaseError::NotOfficial { shown, has: has.to_owned(), official })
             }
@@ -352,14 +365,6 @@ impl ReleaseRequest {
             "programs" => programs.collect::<Value>(),
         }
     }
-}
-
-fn is_full_version(version: &str) -> bool {
-    version.split('.').count() == 3 && numbers(version).len() == 3
-}
-
-fn numbers(version: &str) -> Vec<u32> {
-    version.split('.').map_while(|part| part.parse().ok()).collect()
 }
 
 fn without_password(url: &str) -> String {
@@ -445,18 +450,82 @@ mod tests {
         }
     }
 
+    /// The same for a release whose official checksum is known.
+    fn own_build(version: &str, source: Source, root: &Path, cache: &Path) -> ReleaseRequest {
+        let sums = minor::in_folder(root).unwrap().into_iter().map(|it| root.join(format!("v{it}/{SUMS}")));
+        let sums: String = sums.map(|file| std::fs::read_to_string(file).unwrap()).collect();
+        let checksums = sums.split_whitespace().map(str::to_owned).collect();
+        ReleaseRequest { checksums, ..wanted(version, "x86_64", source, cache) }
+    }
+
+    /// Serves a folder below `/mirror`, and returns its address.
+    fn serve(root: &Path) -> String {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let (address, root) = (listener.local_addr().unwrap().to_string(), root.to_owned());
+        std::thread::spawn(move || {
+            for stream in listener.incoming() {
+                let mut stream = stream.unwrap();
+                let lines = io::BufRead::lines(io::BufReader::new(&stream)).map(Result::unwrap);
+                let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+                let path = head[0].split(' ').nth(1).unwrap().trim_start_matches("/mirror/");
+                let (status, body) = std::fs::read(root.join(path))
+                    .map_or(("404 Not Found", Vec::new()), |body| ("200 OK", body));
+                let head = format!(
+                    "HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
+                    body.len()
+                );
+                stream.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+            }
+        });
+        format!("{address}/mirror")
+    }
+
+    #[test]
+    fn minor_version_means_the_same_in_a_folder_and_on_a_server() {
+        let known = minor::meanings("3.7");
+        let (newest, oldest) = (known[0].as_str(), "3.7.1");
+        for (there, expected) in [
+            (vec![oldest, newest], Some(newest)),
+            (vec![newest, "3.7.99"], Some(newest)),
+            (vec!["3.7.0", oldest], Some(oldest)),
+            (vec!["3.7.0", "3.7.99"], None),
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            for version in &there {
+                page(dir.path(), version, "amd64");
+            }
+            for source in
+                [Source::Folder(dir.path().to_owned()), Source::Web(format!("http://{}", serve(dir.path())))]
+            {
+                let cache = tempfile::tempdir().unwrap();
+                match own_build("3.7", source, dir.path(), cache.path()).get() {
+                    Ok(got) => {
+                        assert_eq!(Some(text(&got, "version").as_str()), expected, "{there:?}");
+                        assert!(
+                            expected == Some(newest) || text(&got, "warnings").contains(newest),
+                            "{got:?}"
+                        );
+                    }
+                    Err(error) => {
+                        assert!(expected.is_none() && error.to_string().contains(newest), "{error}");
+                    }
+                }
+            }
+        }
+    }
+
     fn text(result: &Dict, name: &str) -> String {
         quorate_value::str_of(result.get(name).unwrap())
     }
 
     #[test]
-    fn release_of_a_folder_is_the_newest_that_fits_and_is_unpacked_once() {
+    fn release_of_a_folder_is_unpacked_once() {
         let dir = tempfile::tempdir().unwrap();
         for version in ["3.5.9", "3.5.16", "3.6.1"] {
             page(dir.path(), version, "arm64");
         }
         let folder = || Source::Folder(dir.path().to_owned());
-        let first = wanted("3.5", "aarch64", folder(), dir.path()).get().unwrap();
+        let first = wanted("3.5.16", "aarch64", folder(), dir.path()).get().unwrap();
         assert_eq!((text(&first, "version"), text(&first, "changed")), ("3.5.16".into(), "True".into()));
         let program = dir.path().join("cache/v3.5.16/linux-arm64/etcdutl");
         assert_eq!(std::fs::read_to_string(program).unwrap(), "etcdutl 3.5.16");
@@ -465,7 +534,7 @@ mod tests {
             "False"
         );
         let none = wanted("3.7.0", "aarch64", folder(), dir.path()).get().unwrap_err().to_string();
-        assert!(none.ends_with("has no etcd 3.7.0. It has 3.5.9, 3.5.16, 3.6.1"), "{none}");
+        assert!(none.contains("has no etcd 3.7.0. It has 3.5.9, 3.5.16, 3.6.1"), "{none}");
         std::fs::write(dir.path().join("v3.5.9").join(SUMS), "<html>please log in</html>").unwrap();
         let page = wanted("3.5.9", "aarch64", folder(), dir.path()).get().unwrap_err().to_string();
         assert!(page.contains("is not the file of this release"), "{page}");
@@ -507,7 +576,7 @@ mod tests {
         }
         for (machine, architecture) in [("x86_64", "amd64"), ("aarch64", "arm64")] {
             let source = Source::Folder(dir.path().to_owned());
-            let got = wanted("3.6", machine, source, dir.path()).get().unwrap();
+            let got = wanted("3.6.1", machine, source, dir.path()).get().unwrap();
             assert_eq!(text(&got, "architecture"), architecture);
             assert!(
                 text(&got, "programs").contains(&format!("/v3.6.1/linux-{architecture}/etcd")),
@@ -536,7 +605,7 @@ mod tests {
     #[test]
     fn tested_release_is_the_official_tarball_or_one_whose_checksum_is_named() {
         let dir = tempfile::tempdir().unwrap();
-        for version in TESTED {
+        for version in &["3.5", "3.6", "3.7"].map(|minor| minor::meanings(minor).remove(0)) {
             for machine in ["amd64", "arm64"] {
                 page(dir.path(), version, machine);
                 let tarball = dir.path().join(format!("v{version}/etcd-v{version}-linux-{machine}.tar.gz"));
@@ -571,32 +640,8 @@ mod tests {
     fn release_is_downloaded_by_its_whole_version_and_a_password_is_not_shown() {
         let dir = tempfile::tempdir().unwrap();
         page(dir.path(), "3.5.16", "amd64");
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let root = dir.path().to_owned();
-        std::thread::spawn(move || {
-            for stream in listener.incoming() {
-                let mut stream = stream.unwrap();
-                let mut request = Vec::new();
-                while !request.ends_with(b"\r\n\r\n") {
-                    let mut byte = [0];
-                    stream.read_exact(&mut byte).unwrap();
-                    request.push(byte[0]);
-                }
-                let line = String::from_utf8_lossy(&request).into_owned();
-                let path = line.split(' ').nth(1).unwrap_or("/").trim_start_matches("/mirror/").to_owned();
-                let (status, body) = std::fs::read(root.join(path))
-                    .map_or(("404 Not Found", Vec::new()), |body| ("200 OK", body));
-                write!(
-                    stream,
-                    "HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
-                    body.len()
-                )
-                .unwrap();
-                stream.write_all(&body).unwrap();
-            }
-        });
-        let web = |user: &str| Source::Web(format!("http://{user}127.0.0.1:{port}/mirror"));
+        let address = serve(dir.path());
+        let web = |user: &str| Source::Web(format!("http://{user}{address}"));
         assert_eq!(
             text(&wanted("3.5.16", "x86_64", web(""), dir.path()).get().unwrap(), "architecture"),
             "amd64"
@@ -615,6 +660,6 @@ mod tests {
                 .contains("full version")
         );
         let minor = wanted("3.6", "x86_64", web(""), dir.path()).get().unwrap_err().to_string();
-        assert!(minor.starts_with(&format!("cannot get etcd {}", TESTED[1])), "{minor}");
+        assert!(minor.starts_with(&format!("cannot get etcd {}", minor::meanings("3.6")[0])), "{minor}");
     }
 }

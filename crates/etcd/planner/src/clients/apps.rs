@@ -112,13 +112,13 @@ impl Leaky {
 
 impl std::fmt::Display for Leaky {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let holes = self.0.holes().into_iter().map(|hole| format!("{} ({})", hole.allows, hole.fix.source));
+        let holes = self.0.holes().into_iter().map(|hole| format!("{} ({})", hole.can, hole.fix.source));
         write!(
             f,
             "etcd {} does not keep a user within its permissions: it can {}. To end that, upgrade etcd to {} or later",
             self.0,
             holes.collect::<Vec<_>>().join(", "),
-            self.0.without_holes()
+            self.0.newest().unwrap_or(self.0)
         )
     }
 }

@@ -11,7 +11,7 @@ use super::auth::Gateway;
 use super::kubernetes::{ApiServer, Expiry};
 use super::secrets::KeyCopy;
 use super::{
-    Api, Astray, Behaviour, Clients, ClusterKeys, Obstacle, Patroni, PauseOwner, Standby, UnitState, Unknown,
+    Api, Astray, Clients, ClusterKeys, KNOWN, Obstacle, Patroni, PauseOwner, Standby, UnitState, Unknown,
     VipManager, WantedClients, dotted,
 };
 
@@ -224,8 +224,8 @@ pub enum Fault {
     )]
     OldPatroni(String),
     #[error(
-        "vip-manager of PostgreSQL cluster {0} gives up the virtual IP while etcd has no leader, even if failsafe_mode \
-         keeps the primary; releases before {first} keep it", first = Behaviour::VIP_NEEDS_LEADER.first_releases()
+        "vip-manager of PostgreSQL cluster {0} gives up the virtual IP while etcd has no leader or one member answers badly, \
+         even if Patroni keeps the primary; `quorate doctor` shows the cure"
     )]
     VipNeedsLeader(String),
     #[error("{0}")]
@@ -478,7 +478,7 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
         || v2 > 0 && patronis.iter().all(is_replica) && !is_fed_by_other;
     let keyless = clients.keyless(patronis);
     let is_alone = patronis.len() == 1 && keys.is_some_and(|keys| keys.members.len() == 1);
-    let expires = clients.has_auth_with(Behaviour::REJECTS_OLD_TOKEN);
+    let expires = clients.has_auth_with(&KNOWN.etcd.rejects_old_token);
     [
         match (v2, has_moved) {
             (0, _) => keys.is_none().then(|| Fault::Unread(scope())),
@@ -504,7 +504,7 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
         patronis
             .iter()
             .flat_map(|it| &it.vip)
-            .any(VipManager::needs_leader)
+            .any(VipManager::yields_to_errors)
             .then(|| Fault::VipNeedsLeader(scope())),
     ]
 }

@@ -21,7 +21,7 @@ pub(super) fn key(primary: bool) -> MemberKey {
         position: Some(0),
         no_failover: false,
         no_sync: false,
-        is_fenced: false,
+        corrections: Vec::new(),
     }
 }
 

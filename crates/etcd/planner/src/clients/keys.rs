@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::Behaviour;
+use crate::known::PatroniFault;
 
 /// The time by which a renewal may be late on a busy host.
 const SLACK: Duration = Duration::from_secs(5);
@@ -100,8 +100,8 @@ pub struct MemberKey {
     pub no_failover: bool,
     /// Its tags keep it from becoming a synchronous replica.
     pub no_sync: bool,
-    /// It runs with the fence of `pgsql.yml`.
-    pub is_fenced: bool,
+    /// The faults that the wrapper of `pgsql.yml` corrects in this process.
+    pub corrections: Vec<String>,
 }
 
 /// The key `leader`.
@@ -129,14 +129,14 @@ pub struct ClusterKeys {
 }
 
 impl MemberKey {
-    /// Whether it can overwrite the leader key of the next primary after it was frozen.
-    pub fn may_retake_leader(&self) -> bool {
-        !self.is_fenced && self.release.len() >= 2 && !Behaviour::PATRONI_CHECKS_LEADER.is_in(&self.release)
+    /// Whether its release has this fault, and no wrapper corrects it.
+    pub fn has(&self, fault: PatroniFault) -> bool {
+        !fault.fix().is_in(&self.release) && self.corrections.iter().all(|name| name != fault.name())
     }
 
-    /// Whether it does not log in again if a recent etcd has forgotten its token.
-    pub fn may_lose_login(&self) -> bool {
-        !self.is_fenced && !Behaviour::PATRONI_LOGS_IN_FIRST.is_in(&self.release)
+    /// The same, if it has named its release.
+    pub fn is_known_to_have(&self, fault: PatroniFault) -> bool {
+        self.release.len() >= 2 && self.has(fault)
     }
 
     /// Whether Patroni runs a program that must not lose its parent, such as `pg_basebackup`.
@@ -217,7 +217,7 @@ impl ClusterKeys {
 
     /// Whether a Patroni does not log in again if a recent etcd has forgotten its token.
     pub fn has_old_patroni(&self) -> bool {
-        self.members.values().any(MemberKey::may_lose_login)
+        self.members.values().any(|key| key.has(PatroniFault::LosesLogin))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Why a Patroni cannot use etcd, by the errors in its log and by its settings. Only causes are listed that a restart would not end.
 
-use super::{Api, Behaviour, Clients, Patroni};
+use super::{Api, Clients, KNOWN, Patroni, PatroniFault};
 
 /// A cause, with what the user does about it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
@@ -44,7 +44,7 @@ pub enum Obstacle {
     NeedlessLogin,
     #[error(
         "it asks for the member list before it logs in, which this version of etcd refuses: upgrade Patroni to {}",
-        Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
+        PatroniFault::LosesLogin.fix().first_releases()
     )]
     ListsBeforeLogin,
 }
@@ -67,7 +67,7 @@ impl Obstacle {
         let lacks_login = clients.auth.as_ref().is_some_and(|auth| auth.enabled) && patroni.user.is_none();
         let has_needless_login = clients.auth.as_ref().is_some_and(|auth| !auth.enabled)
             && patroni.user.is_some()
-            && clients.releases.iter().any(|it| it.has(Behaviour::NEW_ERRORS))
+            && clients.releases.iter().any(|it| it.has(&KNOWN.etcd.new_errors))
             && clients.release(patroni) < [4, 1, 1].as_slice();
 
         match (patroni.api, patroni.obstacle) {

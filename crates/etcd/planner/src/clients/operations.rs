@@ -8,8 +8,8 @@ use crate::Release;
 use crate::risk::{FAILOVER, OUTAGE};
 
 use super::{
-    Api, Behaviour, Clients, ClusterKeys, Fault, Patroni, PauseOwner, Seen, Settings, Severity, UnitState,
-    WantedClients,
+    Api, Clients, ClusterKeys, Fault, KNOWN, Patroni, PatroniFault, PauseOwner, Seen, Settings, Severity,
+    UnitState, WantedClients,
 };
 
 /// Why an operation does not begin.
@@ -47,9 +47,9 @@ pub enum Refusal {
     #[error(
         "etcd {release} returns its member list only after a login, but Patroni on {} asks before it logs in: it would \
          not start again. First upgrade Patroni to {}{}", .hosts.join(", "),
-        Behaviour::PATRONI_LOGS_IN_FIRST.first_releases(),
+        PatroniFault::LosesLogin.fix().first_releases(),
         if .release.patch.is_some() { String::new() } else {
-            format!(". If you install a version before {}, give its full number", Behaviour::LIST_NEEDS_LOGIN.first_releases())
+            format!(". If you install a version before {}, give its full number", KNOWN.etcd.list_needs_login.first_releases())
         }
     )]
     LocksOut { release: Release, hosts: Vec<String> },
@@ -122,7 +122,7 @@ pub fn check_outage(clients: &Clients) -> Result<(), Refusal> {
     let is_old = |patroni: &&Patroni| {
         let key = clients.keys.get(&patroni.prefix).and_then(|keys| keys.members.get(&patroni.name));
         let release = key.map_or(&patroni.release, |key| &key.release);
-        !release.is_empty() && !Behaviour::PATRONI_HAS_FAILSAFE.is_in(release)
+        !release.is_empty() && !KNOWN.patroni.has_failsafe.is_in(release)
     };
     let relies_on_failsafe =
         |it: &&Patroni| it.runs() && clients.settings(it).is_some_and(|it| it.failsafe && it.pause.is_none());
@@ -145,7 +145,7 @@ pub fn check_outage(clients: &Clients) -> Result<(), Refusal> {
 
 /// Checks that the clients can work with a release of etcd, and returns warnings. `options` select the inventory.
 pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Result<Vec<String>, Refusal> {
-    let v2 = clients.patronis.iter().filter(|it| it.api == Api::V2 && release.has(Behaviour::NO_V2_API));
+    let v2 = clients.patronis.iter().filter(|it| it.api == Api::V2 && release.has(&KNOWN.etcd.no_v2_api));
     let (hosts, mut files): (Vec<String>, Vec<String>) =
         v2.map(|it| (it.host.clone(), it.config.clone())).unzip();
     if !hosts.is_empty() {
@@ -159,14 +159,14 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
     }
     let then = Clients { releases: vec![release], ..clients.clone() };
     // the upgrade takes nothing from a Patroni that all members lock out already
-    let is_new = clients.releases.iter().any(|it| !it.has(Behaviour::LIST_NEEDS_LOGIN));
+    let is_new = clients.releases.iter().any(|it| !it.has(&KNOWN.etcd.list_needs_login));
     let hosts: Vec<String> =
         then.patronis.iter().filter(|it| is_new && then.locks_out(it)).map(|it| it.host.clone()).collect();
     if !hosts.is_empty() {
         return Err(Refusal::LocksOut { release, hosts });
     }
-    let needs_login = then.has_auth_with(Behaviour::LIST_NEEDS_LOGIN);
-    let may_harm = needs_login || release.has(Behaviour::NO_V2_API);
+    let needs_login = then.has_auth_with(&KNOWN.etcd.list_needs_login);
+    let may_harm = needs_login || release.has(&KNOWN.etcd.no_v2_api);
     let warning = |fault: &Fault| match fault {
         Fault::OldPatroni(_) | Fault::LockedOut { .. } => Some(fault.to_string()),
         Fault::Unreachable(_)
@@ -179,7 +179,7 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
         }
         Fault::Unlisted(_) if needs_login => Some(format!(
             "{fault}. With etcd {release}, it may not start again unless its version is {}, or a later one",
-            Behaviour::PATRONI_LOGS_IN_FIRST.first_releases()
+            PatroniFault::LosesLogin.fix().first_releases()
         )),
         _ => None,
     };
@@ -400,7 +400,11 @@ mod tests {
         let warns = |clients: &Clients, to| upgrade(clients, to).unwrap().concat().contains("expired login");
         assert_eq!([warns(&clients, "3.5.27"), warns(&clients, "3.5.28")], [false, true]);
 
-        clients.keys.values_mut().flat_map(|it| it.members.values_mut()).for_each(|it| it.is_fenced = true);
+        clients
+            .keys
+            .values_mut()
+            .flat_map(|it| it.members.values_mut())
+            .for_each(|it| it.corrections = vec!["loses-login".into()]);
         assert!(!warns(&clients, "3.7.1"));
     }
 

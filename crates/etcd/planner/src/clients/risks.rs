@@ -2,8 +2,12 @@
 //!
 //! **Invariant:** a risk is no [`Fault`](super::Fault), so it changes no exit status and stops no operation. What was not seen is no risk.
 
-use super::{Behaviour, Clients, Patroni, dotted};
+use super::{Behaviour, Clients, KNOWN, Patroni, PatroniFault, dotted};
 use crate::Cure;
+
+/// With that, vip-manager no longer depends on a member of etcd.
+const ASK_PATRONI: &str = "let it ask the Patroni of its host: `dcs-type: patroni`, `trigger-key: /leader`, `trigger-value: 200`, \
+                           and that REST API in `dcs-endpoints`";
 
 /// A way in which a fault would end badly. `tests/worlds/operations/outages.py` has these faults.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
@@ -34,6 +38,16 @@ pub enum Risk {
          next primary's writes, even with synchronous_mode", dotted(.release)
     )]
     RetakesLeader { cluster: String, release: Vec<u32>, is_ours: bool },
+    #[error(
+        "Patroni {} of PostgreSQL cluster {cluster} can stop its primary if the disk of etcd's leader stalls, even with \
+         failsafe_mode", dotted(.release)
+    )]
+    StopsPrimary { cluster: String, release: Vec<u32>, is_ours: bool },
+    #[error(
+        "vip-manager {} of PostgreSQL cluster {cluster} takes the virtual IP away if one member of etcd answers late or \
+         with an error", dotted(.release)
+    )]
+    DropsAddress { cluster: String, release: Vec<u32>, is_ours: bool },
 }
 
 impl Risk {
@@ -45,15 +59,18 @@ impl Risk {
             Self::MissesFailover { .. } => "old-vip-manager",
             Self::NoFailsafe { .. } => "old-patroni",
             Self::RetakesLeader { .. } => "patroni-retakes-leader",
+            Self::StopsPrimary { .. } => "patroni-stops-primary",
+            Self::DropsAddress { .. } => "vip-manager-drops-address",
         }
     }
 
     /// The command that ends it. A client of others may need other words, so it gets none.
     pub fn cure(&self) -> Option<Cure> {
         match self {
-            Self::Asynchronous { is_ours, .. } | Self::RetakesLeader { is_ours, .. } => {
-                is_ours.then_some(Cure::SetUpPostgres)
-            }
+            Self::Asynchronous { is_ours, .. }
+            | Self::RetakesLeader { is_ours, .. }
+            | Self::StopsPrimary { is_ours, .. }
+            | Self::DropsAddress { is_ours, .. } => is_ours.then_some(Cure::SetUpPostgres),
             Self::MissesFailover { is_ours, .. } => is_ours.then_some(Cure::RecheckVirtualIp),
             Self::NoWatchdog { .. } | Self::NoFailsafe { .. } => None,
         }
@@ -71,12 +88,21 @@ impl Risk {
             }
             Self::Asynchronous { is_ours: true, .. }
             | Self::RetakesLeader { is_ours: true, .. }
+            | Self::StopsPrimary { is_ours: true, .. }
+            | Self::DropsAddress { is_ours: true, .. }
             | Self::MissesFailover { is_ours: true, .. } => "with the roles of this version".to_owned(),
             Self::MissesFailover { is_ours: false, .. } => {
-                format!("upgrade it to {} or later", Behaviour::VIP_READS_AGAIN.first_releases())
+                format!("upgrade it to {}, and {ASK_PATRONI}", KNOWN.vip_manager.newest)
+            }
+            Self::DropsAddress { is_ours: false, .. } => ASK_PATRONI.to_owned(),
+            Self::StopsPrimary { is_ours: false, .. } => {
+                format!(
+                    "upgrade it to {} or later",
+                    PatroniFault::TakesErrorForLostLock.fix().first_releases()
+                )
             }
             Self::NoFailsafe { .. } | Self::RetakesLeader { .. } => {
-                format!("upgrade it to {} or later", Behaviour::PATRONI_CHECKS_LEADER.first_releases())
+                format!("upgrade it to {} or later", PatroniFault::RetakesLeader.fix().first_releases())
             }
         }
     }
@@ -91,7 +117,7 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> Vec<Risk> {
     let Some(keys) = clients.keys.get(&patronis[0].prefix) else { return Vec::new() };
     let Some(settings) = keys.settings else { return Vec::new() };
     let cluster = || patronis[0].scope().to_owned();
-    let lacks = |behaviour: Behaviour, release: &[u32]| release.len() >= 2 && !behaviour.is_in(release);
+    let lacks = |behaviour: &Behaviour, release: &[u32]| release.len() >= 2 && !behaviour.is_in(release);
     let can_fail_over = keys.members.len() > 1;
     let is_ours = patronis.iter().all(|it| it.managed);
     let mut all = Vec::new();
@@ -113,7 +139,7 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> Vec<Risk> {
     // One that asks Patroni has no endpoints, and one for the v2 API does not watch.
     let mut watching =
         patronis.iter().flat_map(|it| &it.vip).filter(|it| !it.endpoints.is_empty() && !it.uses_v2);
-    let missing = watching.find(|it| !it.is_rechecked && lacks(Behaviour::VIP_READS_AGAIN, &it.release));
+    let missing = watching.find(|it| !it.is_rechecked && lacks(&KNOWN.vip_manager.reads_again, &it.release));
     if can_fail_over && let Some(vip) = missing {
         all.push(Risk::MissesFailover {
             cluster: cluster(),
@@ -122,11 +148,24 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> Vec<Risk> {
         });
     }
 
-    if can_fail_over && let Some(key) = keys.members.values().find(|it| it.may_retake_leader()) {
-        all.push(Risk::RetakesLeader { cluster: cluster(), release: key.release.clone(), is_ours });
+    if let Some(vip) = patronis.iter().flat_map(|it| &it.vip).find(|it| it.yields_to_errors()) {
+        all.push(Risk::DropsAddress {
+            cluster: cluster(),
+            release: vip.release.clone(),
+            is_ours: vip.managed,
+        });
+    }
+
+    let with =
+        |fault| keys.members.values().find(|it| it.is_known_to_have(fault)).map(|it| it.release.clone());
+    if can_fail_over && let Some(release) = with(PatroniFault::RetakesLeader) {
+        all.push(Risk::RetakesLeader { cluster: cluster(), release, is_ours });
+    }
+    if let Some(release) = with(PatroniFault::TakesErrorForLostLock) {
+        all.push(Risk::StopsPrimary { cluster: cluster(), release, is_ours });
     }
     let mut releases = keys.members.values().map(|it| it.release.clone());
-    if let Some(release) = releases.find(|it| lacks(Behaviour::PATRONI_HAS_FAILSAFE, it)) {
+    if let Some(release) = releases.find(|it| lacks(&KNOWN.patroni.has_failsafe, it)) {
         all.push(Risk::NoFailsafe { cluster: cluster(), release });
     }
     all
@@ -152,9 +191,9 @@ mod tests {
         }
     }
 
-    fn fence(all: &mut Clients) {
+    fn wrap(all: &mut Clients, corrections: &[&str]) {
         for key in keys(all).members.values_mut() {
-            key.is_fenced = true;
+            key.corrections = corrections.iter().map(|name| (*name).to_owned()).collect();
         }
     }
 
@@ -164,10 +203,12 @@ mod tests {
         const DOG: &str = "no-watchdog";
         const VIP: &str = "old-vip-manager";
         const KEY: &str = "patroni-retakes-leader";
+        const STOP: &str = "patroni-stops-primary";
+        const DROP: &str = "vip-manager-drops-address";
         type Case = (&'static str, fn(&mut Clients), &'static [&'static str]);
 
         #[rustfmt::skip] // read in columns
-        let cases: [Case; 16] = [
+        let cases: [Case; 19] = [
             ("as it is",         |_| (),                                                    &[ASYNC, DOG, VIP]),
             ("synchronous",      |it| settings(it).synchronous = true,                      &[VIP]),
             ("declined",         |it| settings(it).has_synchronous_value = true,            &[DOG, VIP]),
@@ -176,12 +217,15 @@ mod tests {
             ("watchdog",         |it| it.patronis[0].has_watchdog = Some(true),             &[ASYNC, VIP]),
             ("watchdog unknown", |it| it.patronis[0].has_watchdog = None,                   &[ASYNC, VIP]),
             ("rechecked",        |it| vip(it).is_rechecked = true,                          &[ASYNC, DOG]),
-            ("vip-manager 5",    |it| vip(it).release = vec![5, 0, 0],                      &[ASYNC, DOG]),
+            ("vip-manager 5",    |it| vip(it).release = vec![5, 0, 0],                      &[ASYNC, DOG, DROP]),
+            ("held for Patroni", |it| (vip(it).release, vip(it).is_held) = (vec![5, 1, 0], true), &[ASYNC, DOG]),
             ("release unknown",  |it| vip(it).release.clear(),                              &[ASYNC, DOG]),
             ("asks Patroni",     |it| vip(it).endpoints.clear(),                            &[ASYNC, DOG]),
-            ("Patroni 3.0.2",    |it| release(it, [3, 0, 2]),                               &[ASYNC, DOG, VIP, KEY]),
-            ("fenced",           |it| { release(it, [3, 0, 2]); fence(it) },                &[ASYNC, DOG, VIP]),
-            ("Patroni 2",        |it| release(it, [2, 1, 3]),                               &[ASYNC, DOG, VIP, KEY, "old-patroni"]),
+            ("Patroni 3.0.2",    |it| release(it, [3, 0, 2]),                               &[ASYNC, DOG, VIP, KEY, STOP]),
+            ("one correction",   |it| { release(it, [3, 0, 2]); wrap(it, &["retakes-leader"]) }, &[ASYNC, DOG, VIP, STOP]),
+            ("Patroni 4.1.2",    |it| release(it, [4, 1, 2]),                               &[ASYNC, DOG, VIP, STOP]),
+            ("wrapped",          |it| { release(it, [4, 0, 7]); wrap(it, &["takes-error-for-lost-lock"]) }, &[ASYNC, DOG, VIP]),
+            ("Patroni 2",        |it| release(it, [2, 1, 3]),                               &[ASYNC, DOG, VIP, KEY, STOP, "old-patroni"]),
             ("one instance",     |it| drop(keys(it).members.remove("r")),                   &[]),
             ("keys not read",    |it| it.keys.clear(),                                      &[]),
         ];
@@ -190,7 +234,7 @@ mod tests {
             let mut all = clients();
             all.patronis[0].has_watchdog = Some(false);
             (vip(&mut all).release, vip(&mut all).endpoints) = (vec![4, 2, 0], vec!["a:1".into()]);
-            release(&mut all, [3, 0, 3]);
+            release(&mut all, [4, 1, 3]);
             change(&mut all);
             assert_eq!(risks(&all).iter().map(Risk::code).collect::<Vec<_>>(), expected, "{name}");
         }

@@ -6,10 +6,11 @@
 use std::fmt;
 
 use super::Planned;
+use crate::known::KNOWN;
 use crate::setting::Setting;
 use crate::state::{Host, State};
 use crate::{Reason, Release, Runtime, Step};
-use quorate_settings::releases::{Behaviour, Carried, carry_over, is_read};
+use quorate_settings::releases::{Carried, carry_over, is_read};
 
 /// Why the release is not changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -202,14 +203,14 @@ impl State<'_> {
         // while members run two releases, the data has the format of the older one
         let (from, can_downgrade) = (oldest.minor, oldest.minor >= 6 && newest.minor == to.minor + 1);
         let too_old = |runs: Release| {
-            let needed = runs.patch_for(Behaviour::READY_FOR_NEXT).filter(|_| to.minor > runs.minor)?;
+            let needed = runs.patch_for(&KNOWN.etcd.ready_for_next).filter(|_| to.minor > runs.minor)?;
             Some(UpgradeRefusal::PatchFirst { runs, needed, from_packages })
         };
         let refusal = match to.minor {
             to if to > from + 1 => Some(UpgradeRefusal::SkipsRelease { from, to }),
             to if to < from && !can_downgrade => Some(UpgradeRefusal::NoDowngrade { from: newest.minor, to }),
             to if to < from && !downgrade => Some(UpgradeRefusal::DowngradeNotAsked { from, to }),
-            _ if to.patch_for(Behaviour::KEEPS_DATA_IN_CRASH).is_some() => Some(UpgradeRefusal::Corrupts(to)),
+            _ if KNOWN.etcd.crash_corrupts.is_in(to) => Some(UpgradeRefusal::Corrupts(to)),
             _ => too_old(oldest).or_else(|| releases.clone().find_map(too_old)),
         };
         refusal.map_or(Ok(()), |it| Err(it.into()))
@@ -250,9 +251,7 @@ impl State<'_> {
             }
             let image = (!is_unit).then(|| host.wanted.image.clone());
             return Err(UpgradeRefusal::NotOffered { host: host.name(), has, wanted, image }.into());
-        } else if let Some(has) =
-            installed.filter(|has| has.patch_for(Behaviour::KEEPS_DATA_IN_CRASH).is_some())
-        {
+        } else if let Some(has) = installed.filter(|has| KNOWN.etcd.crash_corrupts.is_in(*has)) {
             return Err(UpgradeRefusal::Corrupts(has).into());
         }
         self.push(Step::Upgrade(host.name()));

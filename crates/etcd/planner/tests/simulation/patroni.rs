@@ -247,7 +247,7 @@ impl Database {
                 position: None,
                 no_failover: false,
                 no_sync: false,
-                is_fenced: false,
+                corrections: Vec::new(),
             };
             Some((name(at), key))
         };

@@ -1,47 +1,7 @@
-//! The table of the releases of etcd, Patroni and vip-manager, each row with its source.
+//! The settings of each release of etcd, each table with its source.
 
 use super::Kind::{self, Bool, Count, List, Nanoseconds, Security, Text};
-use super::{Behaviour, Hole, Known};
-
-#[rustfmt::skip] // read in columns
-impl Behaviour {
-    /// etcd returns its member list only to a client with a login, or with a certificate that counts as one.
-    pub const LIST_NEEDS_LOGIN: Self = Self { since: &[[3, 4, 42], [3, 5, 28], [3, 6, 9]], source: "etcd's changelogs, CVE-2026-33413" };
-    /// etcd reports an expired login in a new form.
-    pub const NEW_ERRORS: Self = Self { since: &[[3, 6, 0]], source: "Patroni's release notes of 4.1.1" };
-    /// etcd rejects an expired login in a way that an older Patroni misses: in the new form, or when it renews its lease.
-    pub const REJECTS_OLD_TOKEN: Self = Self { since: &[[3, 4, 42], [3, 5, 28], [3, 6, 0]], source: "Patroni's pull request 3580" };
-    /// etcd has no v2 API.
-    pub const NO_V2_API: Self = Self { since: &[[3, 6, 0]], source: "etcd's changelog of 3.6.0" };
-    /// A learner stays one when its peer URLs change.
-    pub const UPDATE_KEEPS_LEARNER: Self = Self { since: &[[3, 5, 31], [3, 6, 12]], source: "etcd's changelogs" };
-    /// etcd 3.5 no longer applies an entry twice, or not at all, after a crash.
-    pub const KEEPS_DATA_IN_CRASH: Self = Self { since: &[[3, 5, 3]], source: "etcd's postmortem of the data inconsistency in 3.5" };
-    /// The next minor release of etcd can be reached. An older 3.5 does not write promotions where 3.6 reads the member
-    /// list, and cannot find the v2 data at which 3.6 exits.
-    pub const READY_FOR_NEXT: Self = Self { since: &[[3, 5, 32], [3, 6, 11]], source: "etcd's guides for the upgrades to 3.6 and 3.7" };
-    /// Patroni logs in before it asks for the member list, and recognizes the new errors.
-    pub const PATRONI_LOGS_IN_FIRST: Self = Self { since: &[[3, 3, 9], [4, 0, 8], [4, 1, 1]], source: "Patroni's pull request 3580" };
-    /// Patroni has `failsafe_mode`. Earlier releases ignore that setting.
-    pub const PATRONI_HAS_FAILSAFE: Self = Self { since: &[[3, 0, 0]], source: "Patroni's release notes of 3.0.0" };
-    /// A Patroni whose lease has expired no longer overwrites the leader key of another one.
-    pub const PATRONI_CHECKS_LEADER: Self = Self { since: &[[3, 0, 3]], source: "Patroni's pull request 2693" };
-    /// vip-manager watches again after etcd has cancelled its watch. Earlier programs may print 2.0.0, whatever they are.
-    pub const VIP_WATCHES_AGAIN: Self = Self { since: &[[2, 6, 0]], source: "vip-manager's issue 208, and its checker/etcd_leader_checker.go" };
-    /// vip-manager then also reads the leader key, whose change it may have missed.
-    pub const VIP_READS_AGAIN: Self = Self { since: &[[5, 0, 0]], source: "vip-manager's checker/etcd_leader_checker.go" };
-    /// vip-manager gives up the virtual IP while etcd has no leader.
-    pub const VIP_NEEDS_LEADER: Self = Self { since: &[[5, 0, 0]], source: "vip-manager's checker/etcd_leader_checker.go" };
-}
-
-/// The known holes in the permissions of etcd.
-#[rustfmt::skip] // read in columns
-pub const HOLES: [Hole; 4] = [
-    Hole { allows: "read all later keys with a watch",              fix: Behaviour { since: &[[3, 5, 33], [3, 6, 14], [3, 7, 1]],  source: "GHSA-xg4h-6gfc-h4m8" } },
-    Hole { allows: "read and write any key in a nested transaction", fix: Behaviour { since: &[[3, 4, 42], [3, 5, 28], [3, 6, 9]],  source: "CVE-2026-33343" } },
-    Hole { allows: "read a key that it may only write",             fix: Behaviour { since: &[[3, 4, 44], [3, 5, 30], [3, 6, 11]], source: "etcd's pull request 21685" } },
-    Hole { allows: "compact the history",                           fix: Behaviour { since: &[[3, 4, 42], [3, 5, 28], [3, 6, 9]],  source: "CVE-2026-33413" } },
-];
+use super::Known;
 
 /// Flags whose key in the file is another one, from `Config` in etcd's `embed/config.go`.
 pub(super) const SPELLINGS: &[(&str, &str)] =

@@ -15,6 +15,8 @@ const PROGRAM: &str = "vip-manager";
 pub(super) const OURS: &str = "/etc/default/vip-manager.yml";
 /// The link that enables the unit of `pg_vip_recheck`.
 const RECHECK: &str = "/etc/systemd/system/multi-user.target.wants/vip-manager-recheck.path";
+/// The folder with the `ip` that leaves the address to a Patroni that leads.
+const HOLDING: &str = "/usr/local/lib/quorate/vip-manager";
 
 pub(super) fn find(ctx: &Ctx, processes: &[Process]) -> Result<Vec<VipManager>, Unread> {
     let running = processes.iter().filter(|process| process.name() == PROGRAM);
@@ -48,6 +50,8 @@ pub(super) fn take_from_unit(ctx: &Ctx, found: &mut VipManager) -> Result<(), Un
 
 fn describe(ctx: &Ctx, unit: &str, launch: Launch) -> Result<VipManager, Unread> {
     let Launch { words, mut variables, directory } = launch;
+    let is_held = variables.iter().any(|variable| variable.starts_with(&format!("PATH={HOLDING}:")))
+        && Path::new(HOLDING).join("ip").exists();
     variables.retain(|variable| variable.starts_with("VIP_"));
     let named = quorate_settings::flags(&words).remove("config");
     let named = named
@@ -59,6 +63,7 @@ fn describe(ctx: &Ctx, unit: &str, launch: Launch) -> Result<VipManager, Unread>
     Ok(VipManager {
         is_ours: is_ours(&config),
         is_rechecked: Path::new(RECHECK).exists(),
+        is_held,
         text: known_text(&config)?.into(),
         words: words.join("\n").into(),
         environment: variables.join("\n").into(),

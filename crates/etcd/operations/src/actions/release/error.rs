@@ -15,7 +15,7 @@ pub(super) enum ReleaseError {
     #[error("{folder} has no etcd {version}. It has {}", if .there.is_empty() {
         "no release (expected a folder such as v3.6.14)".into()
     } else {
-        .there.join(", ")
+        format!("{}. Add the missing one, or give the full number of one of these", .there.join(", "))
     })]
     NotInFolder { folder: String, version: String, there: Vec<String> },
     #[error(
@@ -94,6 +94,19 @@ impl ReleaseError {
                     | ReadError::Web(HttpError::Broken(_) | HttpError::Nonsense(_))
             ),
             _ => false,
+        }
+    }
+
+    /// The release that the source says it does not have.
+    pub(super) fn absent_release(&self) -> Option<&str> {
+        match self {
+            Self::NoChecksums { version, why: ReadError::Status { code: 404, .. }, .. } => Some(version),
+            Self::NoChecksums { version, why: ReadError::File(why), .. }
+                if why.kind() == io::ErrorKind::NotFound =>
+            {
+                Some(version)
+            }
+            _ => None,
         }
     }
 
