@@ -2,6 +2,18 @@
     name: patroni
     tasks_from: found
 
+- name: Create the directory for vip-manager's ip
+  ansible.builtin.file:
+    path: /usr/local/lib/quorate/vip-manager
+    state: directory
+    mode: "0755"
+
+- name: Install the ip that leaves the address to a Patroni that leads
+  ansible.builtin.copy:
+    src: ip
+    dest: /usr/local/lib/quorate/vip-manager/ip
+    mode: "0755"
+
 - name: Give the vip-managers that are set up their unit one at a time, and verify each
   etcd_patroni:
     state: configured
