@@ -2,7 +2,7 @@
 # What the tests of this folder share. A test sets `here` and `only`, sources this, and calls `workplace NAME`.
 # QUORATE is another binary than the one that is built; QUORATE_LAB_KEEP=1 leaves the lab and the folder;
 # LAB begins the name of the lab; QUORATE_LAB_LONG=1 runs what takes long, too. QUORATE_LAB_GATE=1 is for the gate: one try for each
-# case (its runner has a second one), and no judgement of how long anything takes.
+# case, and no judgement of how long anything takes.
 target=${CARGO_TARGET_DIR:-$here/target}/debug
 quorate=${QUORATE:-$target/quorate}
 chaos=$target/quorate-chaos

@@ -8,8 +8,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
+/// The only test of the gate that gets the newest etcd at hand.
+const DEFAULTS: &str = "gate::hosts::life_with_the_defaults_and_the_newest_releases";
+
 /// The name of a test, and its command line below `tests/`. Every program in `tests/lab` is a test of the soak as well.
 const SCRIPTS: &[(&str, &[&str])] = &[
+    ("gate::wrapper", &["wrapper/run"]),
     ("gate::schemas", &["schemas"]),
     ("gate::settings", &["settings/run"]),
     ("gate::templates", &["roles/templates"]),
@@ -36,10 +40,18 @@ const SCRIPTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "gate::hosts::application_follows_a_new_cluster",
+        DEFAULTS,
         &[
             "worlds/run",
-            "origin=quorate login=certificates project=file clients=pgsql event=create-on-another-host",
+            "setup=defaults clients=pgsql event=replace then event=drain then event=pg-primary-killed then event=restore",
+        ],
+    ),
+    (
+        "gate::hosts::life_with_the_oldest_releases",
+        &[
+            "worlds/run",
+            "origin=quorate size=3 login=certificates project=file clients=pgsql event=replace then event=drain \
+             then event=pg-primary-killed then event=restore",
         ],
     ),
     ("soak::lab::adopted_v2_gone", &["lab/adopted", "v2-gone"]),
@@ -60,8 +72,9 @@ const SCRIPTS: &[(&str, &[&str])] = &[
         "gate::hosts::restore_through_a_bastion_spares_the_neighbour",
         &["worlds/run", "origin=flags beside=cluster release=3.5 access=bastion event=restore"],
     ),
-    ("soak::worlds", &["worlds/run", "--jobs=4", "--again"]),
+    ("soak::worlds", &["worlds/run", "--jobs=4"]),
     ("soak::heavy_worlds", &["worlds/run", "heavy.txt"]),
+    ("soak::worlds_of_the_defaults", &["worlds/run", "--jobs=4", "defaults.txt"]),
     ("soak::abandoned_worlds", &["worlds/run", "--jobs=4", "abandoned.txt"]),
     ("soak::new_worlds", &["worlds/run", "--shrink", "--new=50"]),
     ("soak::report_in_a_browser", &["browser/run"]),
@@ -104,10 +117,11 @@ fn run(name: &str, command: &[String]) -> Result<(), libtest_mimic::Failed> {
     let chosen = std::env::var_os("QUORATE").filter(|_| name.starts_with("soak::"));
     command.args(arguments).env("QUORATE", chosen.unwrap_or(env!("CARGO_BIN_EXE_quorate").into()));
     if name.starts_with("gate::") {
-        // the gate has the same etcd on every machine: that of Debian's packages
-        command.env("QUORATE_LAB_GATE", "1").env_remove("QUORATE_ETCD_RELEASES");
-        // so its worlds do not count for a release
-        command.env_remove("QUORATE_RIGHT_WORLDS");
+        // its worlds may have other releases, so they do not count for a release
+        command.env("QUORATE_LAB_GATE", "1").env_remove("QUORATE_RIGHT_WORLDS");
+        if name != DEFAULTS {
+            command.env_remove("QUORATE_ETCD_RELEASES");
+        }
     }
     let status = command.status().map_err(|error| format!("{}: {error}", path.display()))?;
     if status.success() { Ok(()) } else { Err(format!("tests/{script}: {status}").into()) }

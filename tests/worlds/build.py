@@ -36,7 +36,7 @@ def boot(site: Site) -> None:
     site.run([site.client], f"install -D -t {APP} /usr/bin/etcdctl")
     for host in lab.machines:
         release = world.release if host in site.spares else ages.first_release(world)
-        if release != "packaged" and world.origin != "kubeadm" and not world.has_pods:
+        if release != "packaged" and not world.has_defaults and world.origin != "kubeadm" and not world.has_pods:
             lab.copy(host, "/usr/bin", *programs.etcd(release))
         if world.beside == "mount-point":
             site.run([host], "mkdir -p $DATA; mount -t tmpfs -o size=1500m none $DATA; mkdir $DATA/lost+found")

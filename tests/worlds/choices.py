@@ -18,7 +18,7 @@ from mistakes import MISTAKES, Mistake
 from operations import OPERATIONS, Operation, is_ours
 from origins import ORIGINS
 from paces import PACES
-from programs import RELEASES, is_available
+from programs import RELEASES, is_available, newest_release
 from world import Event, World
 
 Choices = dict[str, dict[str, int]]
@@ -26,6 +26,7 @@ KINDS: dict[str, Operation | Fault | Mistake] = {**OPERATIONS, **FAULTS, **MISTA
 # The values of each part with their weights. The simplest one comes first.
 OF_WORLD: Choices = {
     "origin": {name: origin.weight for name, origin in ORIGINS.items()},
+    "setup": {"packaged": 1, "debian-13": 0, "defaults": 0},
     "size": {"1": 10, "2": 1, "3": 10, "5": 1},
     "beside": {"nothing": 10, "cluster": 1, "learner": 1, "files": 2, "admin-host": 1, "mount-point": 1, "nodes": 1},
     "release": {"packaged": 2} | {release: 4 * is_available(release) for release in RELEASES},
@@ -84,6 +85,8 @@ def can_be_built(world: World) -> bool:
     return (
         ORIGINS[world.origin].needs(world)
         and can_have_its_age(world)
+        and (world.setup == "packaged" or world.origin == "quorate" and world.release != "packaged")
+        and not (world.has_defaults and (world.release, world.login) != (newest_release(), "certificates"))
         and HABITS[world.habit].needs(world)
         and all(TRAITS[name].needs(world) for name in world.traits)
         and (world.pace == "usual" or world.has_units)
@@ -213,6 +216,8 @@ def read_event(parts: dict[str, str]) -> Event:
 
 def read(line: str) -> World:
     first, *later = line.split(" then ")
+    if "setup=defaults" in first.split():
+        first = f"origin=quorate size=3 release={newest_release()} login=certificates project=file {first}"
     parts = read_parts(first, OF_WORLD | OF_EVENT | OF_LINES)
     of_world = {name: parts.pop(name) for name in OF_WORLD if name in parts}
     events = (parts, *(read_parts(text, OF_EVENT | OF_LINES) for text in later))

@@ -44,8 +44,9 @@ def wait_for(what: str, attempt: Callable[[], Result], seconds: int = 120) -> No
 
 
 class Lab:
-    def __init__(self, work: Path) -> None:
+    def __init__(self, work: Path, debian: str = "") -> None:
         self.work, self.project = work, work / "project"
+        self.debian = debian  # the code name, if it is not this machine's
         self.name = f"{os.environ.get('LAB', '')}w{os.urandom(3).hex()}"
         self.machines: dict[str, str] = {}
         self.paths: dict[str, str] = {}
@@ -57,8 +58,8 @@ class Lab:
         return execute(QUORATE, "lab", verb, "-n", self.name, *words)
 
     def up(self, *options: str) -> None:
-        """Boots the machines that are off. QUORATE_DEBIAN names another release for them, such as trixie."""
-        options += (f"--release={debian}",) if (debian := os.environ.get("QUORATE_DEBIAN")) else ()
+        """Boots the machines that are off."""
+        options += (f"--release={self.debian}",) if self.debian else ()
         must(
             result := self.do("up", *options, *(f"--host={name}={address}" for name, address in self.machines.items()))
         )

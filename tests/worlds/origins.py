@@ -12,6 +12,7 @@ import pods
 import programs
 import shapes
 from authority import issue
+from faults import FAULTS
 from forms import as_flags, as_variables, as_yaml, member_settings, unit
 from hosts import APP, QUOTA, Layout, Settings, Site
 from lab import Files, must, wait_for
@@ -437,12 +438,25 @@ def quorate(site: Site) -> None:
     create(site)
 
 
+def as_init_has_them(site: Site) -> dict[str, object]:
+    """Its release comes from a folder, or else the package takes its place. Only a store that has to fill gets a small quota."""
+    listed = json.loads(must(site.lab.shell(f"quorate inventory --host {site.client}")))
+    settings = {name.removeprefix("etcd_"): value for name, value in listed.items() if name != "etcd_seq"}
+    if settings["version"] in programs.archives():
+        settings["release_url"] = str(programs.release_page()[0])
+    else:
+        settings |= {"source": "package", "version": ""}
+    has_fault = any(name in FAULTS for event in site.world.events for name in event.names)
+    return settings | ({"quota": QUOTA} if has_fault else {})
+
+
 def create(site: Site, **more: str) -> None:
     own = {
         host: site.peer_variable(host) + ", etcd_learner: true" * (host in site.learners)
         for host in site.hosts + site.learners
     }
     hosts = "".join(f'    "{host}": {{ etcd_seq: {at + 1}{own[host]} }}\n' for at, host in enumerate(own))
+    must(site.lab.shell(f"quorate init --host {site.client} && mkdir -p $(dirname {site.inventory})"))
     settings = {
         "cluster": "etcd",
         "safeguard": True,
@@ -450,16 +464,16 @@ def create(site: Site, **more: str) -> None:
         "tls": site.world.has_tls,
         "quota": QUOTA,
     } | more
+    settings = as_init_has_them(site) if site.world.has_defaults else settings
+    (site.lab.project / "inventory.yml").unlink()
     settings |= {} if site.world.age == "new" else {"extra_config": ages.SETTINGS}
     settings |= {"sans": ["DNS:store.example"]} if site.world.clients == "patroni-alias" else {}
     admins = "".join(f'infra: {{ hosts: {{ "{host}": }} }}\n' for host in site.admins)
     variables = json.dumps({f"etcd_{name}": value for name, value in settings.items()})
-    must(
-        site.lab.shell(f"quorate init --host {site.client} && rm inventory.yml && mkdir -p $(dirname {site.inventory})")
-    )
     (site.lab.project / site.inventory).write_text(f"etcd:\n  hosts:\n{hosts}  vars: {variables}\n{admins}")
     machines.describe(site)
-    result = site.lab.shell(f"quorate sync -i {site.inventory.removesuffix('/hosts.yml')}{site.login}")
+    command = "./etcd.yml" if site.world.has_defaults else "quorate sync"
+    result = site.lab.shell(f"{command} -i {site.inventory.removesuffix('/hosts.yml')}{site.login}")
     if result.returncode != 0:
         raise Ending("stuck", f"the cluster cannot be created: {result.stdout}{result.stderr}")
     if site.world.has_tls:

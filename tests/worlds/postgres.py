@@ -26,7 +26,8 @@ def list_hosts(site: Site) -> None:
     machines.describe(site)
     if site.world.access == "default-deny":
         filter_hosts(site)
-    programs.install_patroni(site.lab, site.databases)
+    if site.world.has_defaults:
+        programs.install_newest_clients(site.lab, site.databases)
     primary, replica = site.databases
     group = f"""
   children:
@@ -96,6 +97,17 @@ def process(site: Site, host: str) -> str:
 
 def release(site: Site, host: str) -> list[int]:
     return programs.as_numbers(site.run([host], "patroni --version").split()[-1])
+
+
+def programs_of(site: Site) -> str:
+    """What a world runs, as the hosts name it."""
+    script = (
+        """. /etc/os-release; echo "Debian $VERSION_ID"; patroni --version; vip-manager --version | grep -m 1 version"""
+    )
+    debian, patroni, vip_manager = site.run(site.databases[:1], script).splitlines()
+    is_release = site.run(site.hosts[:1], "readlink /proc/$(pid)/exe").startswith("/opt/etcd/")
+    etcd = f"etcd {site.release(site.hosts[0])} ({programs.origin_of_archives() if is_release else 'a package'})"
+    return f"{debian}, {etcd}, Patroni {patroni.split()[-1]}, vip-manager {vip_manager.split()[-1]}"
 
 
 def state(site: Site) -> State | None:

@@ -1,5 +1,6 @@
 """Programs that the lab's image lacks. They are downloaded once, into the lab's cache."""
 
+import hashlib
 import os
 import re
 import shutil
@@ -40,9 +41,19 @@ def archives() -> dict[str, Path]:
     }
 
 
+def origin_of_archives() -> str:
+    table = (ROOT / "releases.toml").read_text()
+    is_official = hashlib.sha256(archives()[newest_release()].read_bytes()).hexdigest() in table
+    return "the official release" if is_official else "a build in a local folder"
+
+
 def is_available(release: str) -> bool:
     """Debian 13 has 3.5."""
     return release in ("packaged", "3.5", *archives())
+
+
+def newest_release() -> str:
+    return next(filter(is_available, reversed(RELEASES)))
 
 
 def alone(*words: str | Path) -> None:
@@ -80,28 +91,15 @@ def release_page() -> tuple[Path, list[str]]:
     return folder, list({release.split(".")[1]: release for release in releases}.values())
 
 
-def install_patroni(lab: Lab, hosts: list[str]) -> None:
-    """The release in QUORATE_PATRONI, a number or `newest`, takes the place of the package's."""
-    if release := os.environ.get("QUORATE_PATRONI"):
-        wanted = "patroni[etcd3]" + f"=={release}" * (release != "newest")
-        must(
-            execute(
-                "sh",
-                "-ec",
-                'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --target patroni "$1"',
-                lab.work,
-                wanted,
-            )
-        )
-        for host in hosts:
-            lab.copy(host, "/opt", lab.work / "patroni")
-            must(
-                lab.on(
-                    host,
-                    """for it in patroni patronictl; do
-                sed '1c #!/usr/bin/python3\\nimport sys; sys.path.insert(0, "/opt/patroni")' /opt/patroni/bin/$it >/usr/bin/$it; done""",
-                )
-            )
+def install_newest_clients(lab: Lab, hosts: list[str]) -> None:
+    """PyPI's Patroni takes the place of the package's, and the program in QUORATE_VIP_MANAGER that of vip-manager."""
+    script = 'cd "$0"; python3 -m venv venv; venv/bin/pip install -q --no-deps --no-compile --target newest patroni'
+    must(execute("sh", "-ec", script, lab.work))
+    for host in hosts:
+        folder = must(lab.on(host, "python3 -c 'import site; print(site.getsitepackages()[0])'")).strip()
+        lab.copy(host, folder, *(lab.work / "newest").glob("patroni*"))
+        if vip_manager := os.environ.get("QUORATE_VIP_MANAGER"):
+            lab.copy(host, "/usr/bin", Path(vip_manager).absolute())
 
 
 def kubernetes() -> Path:

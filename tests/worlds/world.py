@@ -31,6 +31,7 @@ class Event:
 @dataclass(frozen=True)
 class World:
     origin: str = "package"
+    setup: str = "packaged"
     size: str = "1"
     beside: str = "nothing"
     release: str = "packaged"
@@ -54,6 +55,10 @@ class World:
     @property
     def traits(self) -> list[str]:
         return [] if self.machines == "alike" else self.machines.split(",")
+
+    @property
+    def has_defaults(self) -> bool:
+        return self.setup == "defaults"
 
     @property
     def has_writer(self) -> bool:

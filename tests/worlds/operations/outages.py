@@ -6,9 +6,10 @@ Their names begin with `pg-`, which gives a world the default timeouts of Patron
 import json
 import os
 import re
+import subprocess
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 
 import confirmations
@@ -77,14 +78,46 @@ def members_stopped(site: Site, members: list[str]) -> Iterator[None]:
     wait_for("the members", site.try_writes)
 
 
-def member_stopped(site: Site, host: str) -> AbstractContextManager[None]:
-    """The worst one: the leader, to which the Patroni of this host is connected."""
+def member_in_use(site: Site, host: str) -> str:
+    """The one to which the Patroni of this host is connected."""
     sockets = site.run([host], f"ss -Htnp state established | grep 'pid={postgres.process(site, host)},'")
     used = [member for member in site.hosts if f"{member}:{site.layout.port}" in sockets]
     if not used:
         raise Ending("skipped", f"Patroni on {host} is connected to no member")
-    site.make_leader(used[0])
-    return members_stopped(site, used[:1])
+    return used[0]
+
+
+def member_stopped(site: Site, host: str) -> AbstractContextManager[None]:
+    site.make_leader(member := member_in_use(site, host))
+    return members_stopped(site, [member])
+
+
+@contextmanager
+def disk_stalled(site: Site, host: str) -> Iterator[None]:
+    """That of etcd's leader: its next fsync does not return, while its process keeps answering."""
+    site.make_leader(member := member_in_use(site, host))
+    pid = next(pid for _, name, pid in site.lab.processes(member) if name == "etcd")
+    delay = ["-etrace=fdatasync", "-einject=fdatasync:delay_enter=600s"]
+    with subprocess.Popen(["strace", "-qf", "-o/dev/null", f"-p{pid}", *delay]) as strace:
+        try:
+            if not soon(lambda: site.ask("--command-timeout=1s put /try x", member).returncode, 30):
+                raise Ending("not built", f"the disk of {member} does not stall")
+            yield
+        finally:
+            strace.terminate()
+    wait_for("the members", site.try_writes)
+
+
+@contextmanager
+def member_cut_from_peers(site: Site, host: str) -> Iterator[None]:
+    """A follower, which its clients still reach."""
+    member = member_in_use(site, host)
+    site.make_leader(next(other for other in site.hosts if other != member))
+    rules = "for end in sport dport; do ip rule {} ipproto tcp $end $PEER_PORT blackhole; done"
+    site.run([member], rules.format("add"))
+    yield
+    site.run([member], rules.format("delete"))
+    wait_for("the members", site.try_writes)
 
 
 def etcd_stopped(site: Site, _: str) -> AbstractContextManager[None]:
@@ -114,6 +147,17 @@ def confirms(site: Site, address: str, seconds: int) -> bool:
     return soon(lambda: any(row.sent > now for row in confirmations.read(site, site.client, address)), seconds)
 
 
+@contextmanager
+def keeping_the_address(site: Site, host: str) -> Iterator[None]:
+    site.run([host], f"systemd-run -u addresses -p StandardOutput=truncate:{APP}/addresses ip -o monitor address")
+    yield
+    changes = site.run([host], f"systemctl stop addresses; cat {APP}/addresses")
+    if removals := re.findall(f"(?m)^Deleted.* {VIRTUAL_IP}/", changes):
+        raise Ending(
+            "harm", f"the primary has lost the virtual IP {len(removals)} times, although the fault has not hit it"
+        )
+
+
 def live_through(
     site: Site, operator: Operator, outage: Outage, hits: str, overlap_needs: tuple[str, ...] = ()
 ) -> None:
@@ -130,7 +174,8 @@ def live_through(
     if not confirms(site, VIRTUAL_IP, 60) or not soon(lambda: confirmations.read(site, primary, primary)):
         raise Ending("not built", "the clients of PostgreSQL get no row confirmed before the fault")
 
-    with outage(site, replica if hits == "replica" else primary):
+    watch = nullcontext() if expected.fails_over else keeping_the_address(site, primary)
+    with watch, outage(site, replica if hits == "replica" else primary):
         time.sleep(FAULT_SECONDS)
         serves_meanwhile = confirms(site, replica if expected.fails_over else primary, 90) and confirms(
             site, VIRTUAL_IP, 90
@@ -163,7 +208,7 @@ def register(name: str, outage: Outage, hits: str, overlap_needs: tuple[str, ...
     OPERATIONS[name] = Operation(
         partial(live_through, outage=outage, hits=hits, overlap_needs=overlap_needs),
         weight=1,
-        needs=WITH_PATRONI if outage is member_stopped else WITH_ANY_ETCD,
+        needs=WITH_PATRONI if name.startswith("pg-member-") else WITH_ANY_ETCD,
         moves_primary=hits in ("primary", "replica"),
         interrupts=outage is etcd_stopped,
     )
@@ -178,6 +223,8 @@ register("pg-replica-killed", killed, "replica")
 register("pg-replica-cut-off", cut_off, "replica")
 register("pg-replica-frozen", frozen, "replica")
 register("pg-member-stopped", member_stopped, "etcd")
+register("pg-member-stalled", disk_stalled, "etcd")
+register("pg-member-cut-from-peers", member_cut_from_peers, "etcd")
 register("pg-etcd-stopped", etcd_stopped, "etcd")
 
 

@@ -133,6 +133,23 @@ def reboot_with_databases(site: Site, operator: Operator) -> None:
     )
 
 
+@operation(1, needs=WITH_PATRONI, moves_primary=True)
+def drain(site: Site, operator: Operator) -> None:
+    """The hosts of the primary and of etcd's leader are out of service at the same time, and come back."""
+    old, new, member = postgres.primary(site), postgres.replica(site), site.hosts[-1]
+    if not soon(lambda: postgres.may_take_over(site)):
+        raise Ending("stuck", "Patroni chooses no synchronous replica")
+    site.make_leader(member)
+    for host in old, member:
+        operator.request(f"drain {host}")
+    holds(site, [old, member], "! pgrep -x 'postgres|patroni|vip-manager|etcd'")
+    expect(postgres.leads(site, new) and postgres.takes_orders(site), f"{new} does not serve the application")
+
+    for host in member, old:
+        operator.request(f"undrain {host}", may_be_killed=False)
+    expect(postgres.leads(site, new) and postgres.streams(site), f"{old} is no replica of {new}")
+
+
 @operation(1, needs=WITH_PATRONI)
 def reboot_without_a_successor(site: Site, operator: Operator) -> None:
     """The replica has a tag, and then lags."""

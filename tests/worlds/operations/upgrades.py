@@ -1,7 +1,6 @@
 """Members get another release."""
 
 import json
-import os
 import re
 
 import programs
@@ -145,7 +144,7 @@ def upgrade_to_releases(site: Site, operator: Operator) -> None:
 
 @operation(
     1,
-    needs=lambda world: is_packaged(world) and (world.clients != "pgsql" or "QUORATE_PATRONI" in os.environ),
+    needs=lambda world: is_packaged(world) and world.clients != "pgsql",
     becomes=NEWER,
 )
 def upgrade_after_many_writes(site: Site, operator: Operator) -> None:

@@ -83,7 +83,12 @@ def restart_without_unit(site: Site, operator: Operator) -> None:
         raise Ending("untrue", "the restart is not refused with its cause")
 
 
-@operation(1, needs=lambda world: world.has_project, changes="the neighbour's process", interrupts=True)
+@operation(
+    1,
+    needs=lambda world: world.has_project and world.clients != "pgsql",
+    changes="the neighbour's process",
+    interrupts=True,
+)
 def reboot(site: Site, operator: Operator) -> None:
     changes_everywhere(site, operator, "reboot", "cat /proc/sys/kernel/random/boot_id")
     if site.world.has_units and len(site.hosts) > 2:

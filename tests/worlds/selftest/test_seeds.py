@@ -1,13 +1,14 @@
 """What seeds draw, and that the files of lines can be read."""
 
 import random
+import re
 import subprocess
 import unittest
 from collections import Counter
 from unittest import mock
 
 import choices
-from choices import KINDS, OF_WORLD, candidates, draw, meeting, parse
+from choices import KINDS, OF_WORLD, candidates, draw, is_possible, meeting, parse, read
 from lab import HERE
 from origins import ORIGINS
 
@@ -35,6 +36,20 @@ class Seeds(unittest.TestCase):
 
     def test_all_lines_are_possible(self):
         result = subprocess.run(
-            [HERE / "run", "--list", "lines.txt", "heavy.txt", "abandoned.txt"], capture_output=True, text=True
+            [HERE / "run", "--list", "lines.txt", "heavy.txt", "abandoned.txt", "defaults.txt"],
+            capture_output=True,
+            text=True,
         )
         self.assertEqual(result.returncode, 0, result.stderr)
+
+    def test_each_event_that_can_meet_the_defaults_has_a_line(self):
+        listed = set(re.findall(r"(?:event|does)=(\S+)", (HERE / "defaults.txt").read_text()))
+        shapes = [f"setup=defaults size={size} clients={kind}" for size in "13" for kind in ("none", "writer", "pgsql")]
+        missing = {
+            name
+            for name, kind in KINDS.items()
+            if name not in listed
+            and any(is_possible(read(f"{shape} {kind.drawn_as.format(name)}")) for shape in shapes)
+        }
+        # the first does nothing, and the second would load the whole machine
+        self.assertEqual(missing, {"none", "disk-busy"})
