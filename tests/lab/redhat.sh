@@ -13,7 +13,7 @@ pack='pack() {
     for header; do printf "%s\n" "$header"; done
     printf "%%description\n%s, as the lab has it.\n%%install\ncp -a /opt/build/%s/. %%{buildroot}/\n" "$name" "$name"
     cat "/opt/build/$name.scripts" 2>/dev/null || :
-    printf "%%files\n"; cd "/opt/build/$name"; find . -type f -o -type l | sed "s/^[.]//"; } >"/opt/build/$name.spec"
+    printf "%%files\n"; cd "/opt/build/$name"; find . -type f -o -type l | sed "s/^[.]//; s,^/etc/,%config(noreplace) &,"; } >"/opt/build/$name.spec"
   rpmbuild -bb --quiet --define "_topdir /opt/build/top" --define "_rpmdir /opt/rpms" --define "__os_install_post %{nil}" \
     --define "_build_id_links none" --define "_binary_payload w1.gzdio" "/opt/build/$name.spec"
 }
@@ -51,8 +51,11 @@ cat >/opt/build/etcd/usr/lib/systemd/system/etcd.service <<U
 [Service]
 Type=notify
 User=etcd
-ExecStart=/usr/bin/etcd --data-dir /var/lib/etcd/default.etcd
+EnvironmentFile=-/etc/etcd/etcd.conf
+ExecStart=/usr/bin/etcd
 U
+# the package has a sample where Quorate writes its own file
+mkdir -p /opt/build/etcd/etc/etcd; printf '%s\n' ETCD_NAME=default ETCD_DATA_DIR=/var/lib/etcd/default.etcd >/opt/build/etcd/etc/etcd/etcd.conf
 cat >/opt/build/etcd.scripts <<S
 %pre
 getent passwd etcd >/dev/null || useradd --system --home-dir /var/lib/etcd --shell /sbin/nologin etcd
@@ -96,7 +99,7 @@ SH
 
 # newer_etcd_rpm FOLDER HOST: the programs below FOLDER as a package of etcd in the current folder; the host has forgotten dpkg by now.
 newer_etcd_rpm() {
-  on "$2" 'rm -rf /opt/build/etcd; mkdir -p /opt/build/etcd/usr/bin; cat >/opt/build/etcd/usr/bin/etcd; chmod 755 /opt/build/etcd/usr/bin/etcd' <"$1/usr/bin/etcd" &&
+  on "$2" 'rm -rf /opt/build/etcd/usr; mkdir -p /opt/build/etcd/usr/bin; cat >/opt/build/etcd/usr/bin/etcd; chmod 755 /opt/build/etcd/usr/bin/etcd' <"$1/usr/bin/etcd" &&
     on "$2" 'cat >/opt/build/etcd/usr/bin/etcdctl; chmod 755 /opt/build/etcd/usr/bin/etcdctl' <"$1/usr/bin/etcdctl" && on "$2" bash -s <<SH
 set -eu
 $pack
