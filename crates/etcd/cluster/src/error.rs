@@ -182,8 +182,6 @@ answers! {
     OldAuthRevision = "revision of auth store is old",
     /// Authentication is off.
     AuthNotEnabled = "authentication is not enabled",
-    /// The version of the cluster does not support this yet.
-    NotCapable = "not capable",
 }
 
 impl std::fmt::Display for Answer {
@@ -257,6 +255,8 @@ impl EtcdError {
         let known = Answer::TABLE.iter().find(|(text, _)| message.contains(text));
         let answer = match known {
             Some((_, answer)) => answer.clone(),
+            // Before 3.6, a snapshot is refused with the internal error.
+            None if message.contains("user not found") => Answer::UserNotFound,
             None => Answer::Other { code: format!("{:?}", status.code()), message },
         };
         Self::Says { answer }
@@ -294,6 +294,7 @@ impl EtcdError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::recordings::Recording;
     use tonic::{Code, Status};
 
     fn at() -> Address {
@@ -304,39 +305,40 @@ mod tests {
         EtcdError::from_status("MemberAdd", &at(), &Status::new(code, message))
     }
 
-    #[rustfmt::skip] // read in columns
-    const SEEN: &[(Code, &str, Answer)] = &[
-        (Code::FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader", Answer::LearnerNotInSync),
-        (Code::FailedPrecondition, "etcdserver: can only promote a learner member", Answer::NotALearner),
-        (Code::NotFound,           "etcdserver: member not found", Answer::MemberNotFound),
-        (Code::FailedPrecondition, "etcdserver: too many learner members in cluster", Answer::TooManyLearners),
-        (Code::FailedPrecondition, "etcdserver: member ID already exist", Answer::MemberExists),
-        (Code::FailedPrecondition, "etcdserver: Peer URLs already exists", Answer::PeerUrlExists),
-        (Code::InvalidArgument,    "etcdserver: given member URLs are invalid", Answer::BadMemberUrls),
-        (Code::Unavailable,        "etcdserver: unhealthy cluster", Answer::UnhealthyCluster),
-        // The code differs between calls; the text does not.
-        (Code::FailedPrecondition, "etcdserver: re-configuration failed due to not enough started members", Answer::NotEnoughStarted),
-        (Code::Unknown,            "etcdserver: re-configuration failed due to not enough started members", Answer::NotEnoughStarted),
-        (Code::Unavailable,        "etcdserver: rpc not supported for learner", Answer::NotSupportedForLearner),
-        (Code::FailedPrecondition, "etcdserver: not leader", Answer::NotLeader),
-        (Code::Unavailable,        "etcdserver: no leader", Answer::NoLeader),
-        (Code::ResourceExhausted,  "etcdserver: mvcc: database space exceeded", Answer::NoSpace),
-        (Code::Unknown,            "auth: user name is empty", Answer::UserNameEmpty),
-        (Code::Unknown,            "auth: permission denied", Answer::PermissionDenied),
-        (Code::Unauthenticated,    "etcdserver: invalid auth token", Answer::InvalidToken),
-    ];
+    /// The error that a member's gateway has passed on.
+    fn recorded(etcd: &Recording, situation: &str) -> EtcdError {
+        let body: serde_json::Value = serde_json::from_str(&etcd.text(situation)).unwrap();
+        let error = if body["error"].is_object() { &body["error"] } else { &body };
+        let code = error["code"].as_i64().or(error["grpc_code"].as_i64()).unwrap();
+        sorted(Code::from(code as i32), error["message"].as_str().unwrap())
+    }
 
     #[test]
-    fn answers_are_classified_by_text() {
-        for (code, message, expected) in SEEN {
-            assert_eq!(sorted(*code, message).answer(), Some(expected), "{message}");
+    fn recorded_answers_are_classified() {
+        for etcd in Recording::all("etcd") {
+            for (_, answer) in Answer::TABLE {
+                assert_eq!(
+                    recorded(&etcd, &format!("answer: {answer:?}")).answer(),
+                    Some(answer),
+                    "{}",
+                    etcd.name
+                );
+            }
+            for cause in ["timeout", "deadline", "leader changed", "server stopped"] {
+                let error = recorded(&etcd, &format!("answer: {cause}"));
+                assert!(error.outcome_unknown(), "{}: {cause}", etcd.name);
+            }
+            for situation in
+                ["snapshot without a login", "snapshot without the role root", "snapshot of an unknown user"]
+            {
+                assert!(recorded(&etcd, situation).denies_access(), "{}: {situation}", etcd.name);
+            }
         }
     }
 
     #[test]
     fn a_timeout_is_unknown_never_failure() {
         for (code, message) in [
-            (Code::Unavailable, "etcdserver: request timed out"),
             (Code::Unavailable, "etcdserver: request timed out, possibly due to previous leader failure"),
             (Code::Unknown, "context deadline exceeded"),
             (Code::Cancelled, "Timeout expired"),

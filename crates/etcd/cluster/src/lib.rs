@@ -42,6 +42,9 @@ pub mod tls;
 
 #[cfg(test)]
 mod fixture;
+#[cfg(test)]
+#[path = "../../../../tests/recorded/recordings.rs"]
+mod recordings;
 
 pub use quorate_planner::{endpoint, id, live, quorum};
 

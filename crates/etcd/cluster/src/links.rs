@@ -231,5 +231,8 @@ mod tests {
         let metrics = "etcd_network_active_peers{Local=\"a\",Remote=\"b\"} 1\netcd_network_active_peers{Local=\"a\",Remote=\"c\"} 0\n";
         assert_eq!(connected(metrics), Some(vec![MemberId::new(0xb)]));
         assert_eq!(connected("404 page not found"), None);
+        for etcd in crate::recordings::Recording::all("etcd") {
+            assert_eq!(connected(&etcd.text("metrics")).map(|it| it.len()), Some(2), "{}", etcd.name);
+        }
     }
 }

@@ -130,6 +130,20 @@ etcd_network_snapshot_send_inflights_total{To="a"} 1"#;
     }
 
     #[test]
+    fn recorded_metrics_of_a_leader_are_its_status() {
+        for etcd in crate::recordings::Recording::all("etcd") {
+            let metrics = etcd.text("metrics");
+            let it =
+                parse(&metrics, &etcd.text("health NOSPACE"), ClusterId::new(1), false).expect(&etcd.name);
+            assert!(it.version.starts_with(etcd.version) && it.revision > 300, "{it:?}");
+            assert_eq!((it.leader, it.db_quota), (Some(it.id), Some(2 << 30)), "{}", etcd.name);
+            // 3.4 gives no reason.
+            assert_eq!(it.errors == ["alarm:NOSPACE"], etcd.version != "3.4", "{}", etcd.name);
+            assert!(snapshots_in(&metrics).is_some_and(|it| it.open == 0 && it.pieces > 0), "{}", etcd.name);
+        }
+    }
+
+    #[test]
     fn status_is_read_from_the_metrics() {
         let read = |metrics: &str| parse(metrics, r#"{"reason":"ALARM NOSPACE"}"#, ClusterId::new(1), false);
         let it = read(FOLLOWER).unwrap();

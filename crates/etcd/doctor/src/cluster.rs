@@ -368,10 +368,7 @@ impl Member {
 
     /// The lines of its log since it last began to serve clients.
     pub(crate) fn log_since_ready(&self) -> &[Line] {
-        self.lines()
-            .rsplit(|line| line.text.contains("ready to serve client requests"))
-            .next()
-            .unwrap_or_default()
+        self.lines().rsplit(|line| quorate_host::log::shows_service(&line.text)).next().unwrap_or_default()
     }
 
     pub(crate) fn last_error(&self) -> Option<&Line> {

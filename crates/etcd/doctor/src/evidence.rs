@@ -63,7 +63,8 @@ fn of_member(cluster: &Cluster, member: &Member) -> Vec<String> {
     let mut lines =
         if works && cluster.traces.is_empty() { repeated(cluster, member) } else { errors(member, works) };
     lines.extend(refused_requests(member));
-    if works && let Some(line) = member.logged(RECENT, &["verification error"]).last() {
+    if works && let Some(line) = member.logged(RECENT, &["verification error", "verification failure"]).last()
+    {
         lines.push(format!(
             "it has rejected a signature, so somebody has another key or CA: {}",
             printable(&line.text)

@@ -33,6 +33,9 @@ mod units;
 mod written;
 
 #[cfg(test)]
+#[path = "../../../../tests/recorded/recordings.rs"]
+mod recordings;
+#[cfg(test)]
 mod tests;
 
 pub use cluster::{Cluster, Contents, Member, Project, Shell, Status, Unexamined};

@@ -76,6 +76,17 @@ struct Item {
     is_ordered: bool,
     /// The virtual IP has come back to the host that it has just left.
     is_return: bool,
+    time: Time,
+}
+
+/// What is known of the time of an item.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Time {
+    Logged,
+    /// It came after the start of a member, which is in the time that is shown.
+    AfterStart,
+    /// That start is older, so the item may be older, too.
+    MaybeEarlier,
 }
 
 /// The field `timeline` of `quorate doctor --json`. Times are in seconds since 1970.
@@ -126,6 +137,7 @@ impl Item {
             scope,
             is_ordered: false,
             is_return: false,
+            time: Time::Logged,
         }
     }
 
@@ -138,7 +150,7 @@ impl Item {
         use Kind::{AddressLeft, AddressTaken, Boot, Order, Pause, Run, Start, Stop};
         let is_usual =
             matches!(self.kind, Run | Boot | Stop | Start | Order | Pause | AddressTaken | AddressLeft);
-        self.is_return || !self.is_ordered && !is_usual
+        self.is_return || !self.is_ordered && !is_usual && self.time != Time::MaybeEarlier
     }
 }
 
@@ -234,7 +246,28 @@ fn items(cluster: &Cluster, past: &Past) -> Vec<Item> {
             all.push(Item { count, until: cluster.now as f64, ..item });
         }
     }
+
+    for alarm in ["NOSPACE", "CORRUPT"] {
+        if !all.iter().any(|it| it.kind == Kind::Alarm && it.detail == alarm) {
+            all.extend(unlogged_alarm(cluster, past, alarm));
+        }
+    }
     all
+}
+
+/// From 3.6 on, an alarm often leaves no line. But each member keeps a series for it until its next start.
+fn unlogged_alarm(cluster: &Cluster, past: &Past, alarm: &str) -> Option<Item> {
+    let series = format!("etcd_debugging_server_alarms{{alarm_type=\"{alarm}\"");
+    let witnesses = cluster.members.iter().filter_map(|member| {
+        member.metrics.seen()?.after.below(&series).next()?;
+        Some((cluster.facts.hosts.get(&member.label).and_then(|it| it.started), &member.label))
+    });
+    let (started, host) = witnesses.max()?;
+    let (at, time) = match started.map(|it| it as f64).filter(|at| *at > past.since) {
+        Some(at) => (at, Time::AfterStart),
+        None => (past.since, Time::MaybeEarlier),
+    };
+    Some(Item { detail: alarm.to_owned(), time, ..Item::new(at, Program::Etcd, Kind::Alarm, host) })
 }
 
 /// Marks what was asked for, and gives each run its end.

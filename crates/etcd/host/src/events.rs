@@ -153,6 +153,11 @@ impl Program {
                 ("sync duration of ", Kind::SlowDisk),
                 ("alarm raised", Kind::Alarm),
                 (" raised by peer ", Kind::Alarm),
+                // From 3.6 on, etcd does not log the alarm itself, but only some of its causes and effects.
+                ("backend quota; raising alarm", Kind::Alarm),
+                ("then hashes must match", Kind::Alarm),
+                ("Detected compaction hash mismatch", Kind::Alarm),
+                ("/health false due to an alarm", Kind::Alarm),
             ],
             Self::Patroni => &[
                 ("systemd[1]: Started ", Kind::Start),
@@ -199,6 +204,8 @@ impl Program {
                 let took = after("\"took\":\"").or_else(|| after(words))?.split(['"', ',']).next()?;
                 format!("{:.1}", took.parse::<jiff::SignedDuration>().ok()?.as_secs_f64())
             }
+            Kind::Alarm if words.contains("quota") => "NOSPACE".to_owned(),
+            Kind::Alarm if words.contains("hash") => "CORRUPT".to_owned(),
             Kind::Alarm => ["NOSPACE", "CORRUPT"].into_iter().find(|it| line.contains(it))?.to_owned(),
             _ => String::new(),
         };
@@ -220,16 +227,21 @@ impl Log {
         let is_row = matches!(
             kind,
             Kind::SlowDisk
+                | Kind::Alarm
                 | Kind::Pause
                 | Kind::NoEtcd
                 | Kind::PostgresDown
                 | Kind::Crash
                 | Kind::AddressKept
         );
-        let last = self.events.iter_mut().rev().take(20).find(|it| (it.program, it.kind) == (program, kind));
+        let is_alarm = kind == Kind::Alarm;
+        let is_alike =
+            |it: &&mut Event| (it.program, it.kind) == (program, kind) && (!is_alarm || it.detail == detail);
+        let last = self.events.iter_mut().rev().take(20).find(is_alike);
         match last.filter(|it| is_row && (0.0..=REPEAT).contains(&(it.age - it.lasted - age))) {
             Some(row) => {
-                (row.lasted, row.count) = (row.age - age, row.count + 1);
+                // One alarm leaves many lines.
+                (row.lasted, row.count) = (row.age - age, row.count + u32::from(!is_alarm));
                 if detail.parse::<f64>().ok() > row.detail.parse().ok() {
                     row.detail = detail;
                 }
@@ -244,27 +256,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_of_both_loggers_are_read() {
+    fn lines_of_systemd_are_read_and_keys_are_not() {
         for (line, expected) in [
-            (
-                r#"{"msg":"slow fdatasync","took":"1m7.04s","expected-duration":"1s"}"#,
-                Some((Kind::SlowDisk, "67.0")),
-            ),
-            ("W | wal: sync duration of 7.25001s, expected less than 1s", Some((Kind::SlowDisk, "7.3"))),
-            (
-                r#"{"msg":"peer became inactive (message send to peer failed)","peer-id":"a1"}"#,
-                Some((Kind::LostPeer, "a1")),
-            ),
-            (
-                "I | rafthttp: peer a1 became inactive (message send to peer failed)",
-                Some((Kind::LostPeer, "a1")),
-            ),
-            (
-                r#"{"msg":"raft.node: a changed leader from b to c at term 12"}"#,
-                Some((Kind::NewLeader, "12")),
-            ),
-            ("INFO: c [term 11] received MsgTimeoutNow from b", Some((Kind::Handover, "11"))),
-            (r#"{"msg":"alarm raised","alarm":"NOSPACE"}"#, Some((Kind::Alarm, "NOSPACE"))),
             ("etcd.service: Main process exited, code=killed, status=9/KILL", Some((Kind::Crash, "9/KILL"))),
             ("etcd.service: Main process exited, code=killed, status=15/TERM", None),
             (
@@ -275,6 +268,16 @@ mod tests {
         ] {
             assert_eq!(Program::Etcd.read(line), expected.map(|(kind, it)| (kind, it.to_owned())), "{line}");
         }
+    }
+
+    #[test]
+    fn lines_of_one_alarm_are_one_event() {
+        let mut log = Log::default();
+        for (age, alarm) in [(500.0, "NOSPACE"), (495.0, "CORRUPT"), (490.0, "NOSPACE"), (100.0, "NOSPACE")] {
+            log.add(age, Program::Etcd, (Kind::Alarm, alarm.to_owned()));
+        }
+        let rows: Vec<_> = log.events.iter().map(|it| (it.lasted, it.count, it.detail.as_str())).collect();
+        assert_eq!(rows, [(10.0, 1, "NOSPACE"), (0.0, 1, "CORRUPT"), (0.0, 1, "NOSPACE")]);
     }
 
     #[test]

@@ -8,6 +8,29 @@ use crate::excerpt::{is_complaint, last_distinct, printable};
 
 /// What etcd logs at its start for a variable that it ignores.
 pub const UNRECOGNIZED: &str = "unrecognized environment variable";
+/// etcd says this only at a start without data.
+const WITHOUT_DATA: [&str; 3] =
+    ["has already been bootstrapped", "member count is unequal", "[lastIndex(0)]"];
+/// Parts of its messages about files that it cannot read.
+/// It also says "failed to open database" if it lacks memory or rights, so only the cause after that counts.
+const DAMAGED: [&str; 16] = [
+    "walpb:",
+    "wal: ",
+    "snap: ",
+    "failed to read WAL",
+    "read wal error",
+    "failed to recover v3 backend",
+    "invalid database",
+    "checksum error",
+    "freepages",
+    "Page expected",
+    "has unexpected type/flags",
+    "invalid page",
+    "invalid freelist",
+    "file size too small",
+    "cannot use none as id",
+    "tocommit",
+];
 
 /// The time of a line, whether etcd ended with it, and its message.
 pub type Line = (Option<f64>, bool, String);
@@ -45,9 +68,25 @@ pub fn last_words(printed: &str) -> Option<String> {
 
 /// The last message with which etcd has ended, unless it has served clients since.
 pub fn last_fatal(lines: Vec<Line>) -> Option<String> {
-    let mut since =
-        lines.into_iter().rev().take_while(|(.., text)| !text.contains("ready to serve client requests"));
+    let mut since = lines.into_iter().rev().take_while(|(.., text)| !shows_service(text));
     since.find(|(_, fatal, _)| *fatal).map(|(.., text)| text.replace(char::is_control, " "))
+}
+
+/// Whether a text says that etcd has begun to serve clients. Each logger of 3.4 has only one of these lines.
+pub fn shows_service(text: &str) -> bool {
+    ["ready to serve client requests", "serving client traffic"].iter().any(|words| text.contains(words))
+}
+
+/// Whether a member that has ended with this error had no data.
+pub fn shows_no_data(error: &str) -> bool {
+    WITHOUT_DATA.iter().any(|words| error.contains(words))
+}
+
+/// Whether it had data that it could not use.
+pub fn shows_damage(error: &str) -> bool {
+    // `open /data/member/snap: too many open files` is no error of the package `snap`.
+    let has = |words: &&str| error.match_indices(words).any(|(at, _)| !error[..at].ends_with('/'));
+    !shows_no_data(error) && DAMAGED.iter().any(has)
 }
 
 fn timestamp(text: &str) -> Option<f64> {
@@ -112,15 +151,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn last_fatal_message_is_found_in_every_format() {
-        let fatal_message = |log: &str| last_fatal(log.lines().filter_map(parse).collect());
-        let zap = "{\"level\":\"warn\",\"msg\":\"a\"}\n{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"port in use\"}\nexit";
-        assert_eq!(fatal_message(zap).as_deref(), Some("discovery failed: port in use"));
-        assert_eq!(fatal_message("2020-01-01 C | etcdmain: denied\n").as_deref(), Some("etcdmain: denied"));
-        assert_eq!(fatal_message("panic: bad page\n\ngoroutine 1\n").as_deref(), Some("panic: bad page"));
+    fn file_of_a_key_is_not_taken_for_the_name_of_one() {
         let denied = "open /etc/etcd/server.key: permission denied";
-        assert_eq!(fatal_message(&format!("2020-01-01 C | {denied}")).as_deref(), Some(denied));
-        assert_eq!(fatal_message("panic: old\nready to serve client requests\n"), None);
+        assert_eq!(last_words(&format!("2020-01-01 C | {denied}")).as_deref(), Some(denied));
     }
 
     #[test]

@@ -8,6 +8,8 @@ pub type Remedies = [(&'static str, &'static str)];
 /// How the failure of a vip-manager ends if its Patroni uses the v2 API. That has a command, and no remedy.
 pub const PATRONI_HAS_V2: &str = "its Patroni writes with the v2 API";
 
+const OTHER_ARCHITECTURE: &str = "install the program for the architecture of its host";
+
 /// For the answer to a client's request.
 pub const OF_REQUESTS: &Remedies = &[
     ("timed out|no route to host", "open the way from its host to that port"),
@@ -69,8 +71,10 @@ pub const OF_CLIENTS: &Remedies = &[
         ".failed'",
         "initdb has failed before this, and says why; its directory has to be empty, also of lost+found",
     ),
+    // This error names a program, too.
+    ("exec format error", OTHER_ARCHITECTURE),
     (
-        "incompatible with server|: 'pg_ctl'|: 'postgres'|/pg_ctl'|bin/postgres'|pg_controldata'",
+        "incompatible with server|: 'pg_ctl'|: 'postgres'|/pg_ctl'|bin/postgres'|: 'initdb'|/initdb'|pg_controldata'|calling pg_controldata: filenotfound",
         "set postgresql.bin_dir to the programs of the version that has written the data",
     ),
     (
@@ -119,11 +123,11 @@ pub const OF_ETCD: &Remedies = &[
         "put back that key and its certificate. With auto-tls, move `fixtures` out of the data directory, and etcd creates new ones",
     ),
     (
-        "couldn't find local name|has duplicate url|but missing from --initial|--initial-cluster must include",
+        "couldn't find local name|has duplicate url|but missing from --initial",
         "let initial-cluster have each member once, with its name and its initial-advertise-peer-urls",
     ),
     (
-        "member count is unequal|unmatched member",
+        "member count is unequal|error validating peerurls",
         "set initial-cluster to what `etcdctl member add` has printed for this member",
     ),
     (
@@ -138,7 +142,10 @@ pub const OF_ETCD: &Remedies = &[
         "--advertise-client-urls is required",
         "set advertise-client-urls to the URL at which clients reach this member",
     ),
-    ("http response to https|malformed http response", "use the same scheme in the URLs of both sides"),
+    (
+        "does not look like a tls handshake|http response to https|malformed http response",
+        "use the same scheme in the URLs of both sides",
+    ),
     ("${|$(", "write the value itself: neither an EnvironmentFile nor etcd's own file expands variables"),
     (
         "expected ip in url for binding",
@@ -160,15 +167,15 @@ pub const OF_ETCD: &Remedies = &[
         "set a certificate and its key for each https URL, or use http",
     ),
     (
-        "no such host|failed to resolve|failed resolving|srv records|server misbehaving",
+        "no such host|failed to resolve|srv records|server misbehaving",
         "correct that name, or let all hosts resolve it",
     ),
     (
-        "cluster status check|discovery cluster|discovery:|multiple discovery",
+        "from discovery serv|discovery cluster|discovery:|multiple discovery",
         "remove the setting for discovery, and list the members in initial-cluster",
     ),
     (
-        "file already locked|another etcd process|cannot lock",
+        "file already locked|another etcd process|flocked by another process",
         "stop the other etcd that uses this directory, or give each its own data-dir",
     ),
     (
@@ -190,14 +197,14 @@ const OF_ALL: &Remedies = &[
     ("no space left", "make room on that disk"),
     ("read-only file system", "let it write there: check the mount, and ReadWritePaths of its unit"),
     (
-        ": permission denied|] permission denied",
+        ": permission denied|] permission denied|error listing data dir",
         "give its user access to that path, and to the directories above it. It has to own a data directory, with mode 0700",
     ),
     (
         "operation not permitted",
         "give it the privileges for that: check User and the capabilities in its unit",
     ),
-    ("exec format error", "install the program for the architecture of its host"),
+    ("exec format error", OTHER_ARCHITECTURE),
     ("no module named", "install that package for its Python"),
 ];
 

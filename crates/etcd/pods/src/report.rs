@@ -8,25 +8,6 @@ use crate::{Definition, Error, Pod, Result, Set, stand_in};
 
 /// A container that has run for fewer seconds may be about to end again.
 const YOUNG: i64 = 30;
-/// etcd says this only at a start without data.
-const WITHOUT_DATA: [&str; 3] =
-    ["has already been bootstrapped", "member count is unequal", "[lastIndex(0)]"];
-/// Parts of its messages about files that it cannot read.
-const DAMAGED: [&str; 13] = [
-    "walpb:",
-    "wal: ",
-    "snap: ",
-    "failed to read WAL",
-    "failed to recover v3 backend",
-    "invalid database",
-    "checksum error",
-    "freepages",
-    "Page expected",
-    "invalid page",
-    "invalid freelist",
-    "failed to open database",
-    "tocommit",
-];
 
 impl Set {
     /// The facts about the member of a pod. Only if it does not answer, its log is read, and may tell about its data.
@@ -81,10 +62,8 @@ impl Set {
             }
             Some(_) => Process::Running,
         };
-        let said =
-            |texts: &[&str]| last_error.clone().filter(|error| texts.iter().any(|it| error.contains(it)));
-        let is_empty = said(&WITHOUT_DATA).is_some();
-        let damage = said(&DAMAGED).filter(|_| !is_empty);
+        let is_empty = last_error.as_deref().is_some_and(quorate_host::log::shows_no_data);
+        let damage = last_error.clone().filter(|error| quorate_host::log::shows_damage(error));
         let lives_in_pod =
             |mount| ["emptyDir", "ephemeral"].iter().any(|kind| !member.pod.volume(mount)[kind].is_null());
         let (unready, errors) = self.complaints(pod.as_ref(), answers, now).await;

@@ -282,8 +282,10 @@ fn access(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
 fn closed_volume(cluster: &Cluster, member: &Member) -> Option<Obstacle> {
     let closed = member.setup.launcher.container.as_ref()?.closed.as_ref()?;
     // only modes were compared, so the log has to agree
-    let is_denied =
-        member.log_since_ready().iter().any(|line| line.text.to_lowercase().contains("permission denied"));
+    let is_denied = member.log_since_ready().iter().map(|line| line.text.to_lowercase()).any(|text| {
+        // 3.4's old logger leaves out the cause
+        ["permission denied", "error listing data dir"].iter().any(|sign| text.contains(sign))
+    });
     let (user, path) = (closed.user.clone(), closed.path.clone());
     (is_denied && cluster.is_down(member)).then(|| {
         Obstacle::new(Cause::Denied { user: user.clone(), path: path.clone(), writes: true })

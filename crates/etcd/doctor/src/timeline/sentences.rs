@@ -2,7 +2,7 @@
 
 use quorate_host::events::{Kind, Program};
 
-use super::{Item, Timeline};
+use super::{Item, Time, Timeline};
 use crate::units::span;
 
 /// A run without its process, which only tells it from others.
@@ -38,7 +38,17 @@ pub(super) fn of(item: &Item) -> String {
             format!("slow disk on {hosts}: an fsync took over 1 s, after this start")
         }
         Kind::SlowDisk => format!("slow disk on {hosts}: an fsync took {detail} s"),
-        Kind::Alarm => format!("etcd raised the alarm {detail}"),
+        Kind::Alarm => match item.time {
+            Time::Logged => format!("etcd raised the alarm {detail}"),
+            Time::AfterStart => {
+                format!("etcd raised the alarm {detail}, at some time after this start on {hosts}")
+            }
+            Time::MaybeEarlier => {
+                format!(
+                    "etcd raised the alarm {detail}, at some time since its start on {hosts}, perhaps before this"
+                )
+            }
+        },
         Kind::NoEtcd => format!("Patroni on {hosts} could not use etcd"),
         Kind::PostgresDown => format!("PostgreSQL on {hosts} was down"),
         Kind::Demotion => format!("the primary of {scope} on {hosts} stepped down"),

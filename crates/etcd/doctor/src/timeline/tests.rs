@@ -181,3 +181,43 @@ fn failover_soon_after_a_switchover_was_not_ordered() {
         ["00:01:42  switchover of db to b", "00:02:15  FAILOVER of db to a"]
     );
 }
+
+#[test]
+fn alarm_without_a_line_is_known_from_the_metrics() {
+    let shown = |metrics: &str, started: i64, events: Vec<Event>| {
+        let after = crate::metrics::Metrics::parse(metrics);
+        let metrics = Reading::Seen(crate::metrics::Window { after, ..Default::default() });
+        let member = crate::Member { label: "a".into(), metrics, ..Default::default() };
+        let mut cluster = Cluster { now: NOW as i64, members: vec![member], ..Cluster::default() };
+        cluster.facts.hosts.entry("a".into()).or_default().started = Some(started);
+        let log = HostLog {
+            host: "a".into(),
+            at: NOW,
+            scope: None,
+            log: Reading::Seen(Log { events, reach: None }),
+        };
+        let past = Past { since: 3600.0, logs: vec![log], ..Past::default() };
+        Timeline::of(&cluster, &past).lines().1
+    };
+
+    for etcd in crate::recordings::Recording::all("etcd") {
+        let mut log = Log::default();
+        for event in etcd.lines("alarm NOSPACE").iter().filter_map(|line| Etcd.read(line)) {
+            log.add(NOW - 9000.0, Etcd, event);
+        }
+        let metrics = etcd.text("metrics after an alarm");
+        let expected = if log.events.is_empty() {
+            let older = "01:00:00  etcd raised the alarm NOSPACE, at some time since its start on a, perhaps before this";
+            assert_eq!(shown(&metrics, 60, Vec::new()), [(older.to_owned(), false)], "{}", etcd.name);
+            "02:00:00  etcd raised the alarm NOSPACE, at some time after this start on a"
+        } else {
+            "02:30:00  etcd raised the alarm NOSPACE"
+        };
+        assert_eq!(shown(&metrics, 7200, log.events), [(expected.to_owned(), true)], "{}", etcd.name);
+        assert_eq!(shown(&etcd.text("metrics after an alarm and a restart"), 7200, Vec::new()), []);
+
+        let mut log = Log::default();
+        log.add(NOW - 9000.0, Etcd, (Alarm, "NOSPACE".into()));
+        assert_eq!(shown(&metrics, 7200, log.events).len(), 1, "{}", etcd.name);
+    }
+}

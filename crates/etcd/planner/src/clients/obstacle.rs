@@ -49,15 +49,16 @@ pub enum Obstacle {
     ListsBeforeLogin,
 }
 
+/// The errors of TLS have these words both with Python's own library and with pyOpenSSL, which lacks the codes in upper case.
 const SIGNS: [(&str, Obstacle); 9] = [
     ("password not set", Obstacle::NoLogin),
     ("404 page not found", Obstacle::NoGateway),
     ("PermissionError", Obstacle::Unreadable),
     ("FileNotFoundError", Obstacle::Unreadable),
-    ("CERTIFICATE_VERIFY_FAILED", Obstacle::Distrusts),
-    ("ALERT_BAD_CERTIFICATE", Obstacle::Rejected),
-    ("ALERT_UNKNOWN_CA", Obstacle::Rejected),
-    ("ALERT_CERTIFICATE_", Obstacle::Rejected),
+    ("certificate verify failed", Obstacle::Distrusts),
+    ("alert bad certificate", Obstacle::Rejected),
+    ("alert unknown ca", Obstacle::Rejected),
+    ("alert certificate ", Obstacle::Rejected),
     ("CommonName of client", Obstacle::CommonName),
 ];
 

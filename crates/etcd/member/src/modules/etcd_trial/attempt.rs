@@ -8,7 +8,7 @@
 use super::launch::{Launch, Program};
 use crate::modules::etcd_setting::text;
 use quorate_data::wal;
-use quorate_host::log::{errors_in, last_words};
+use quorate_host::log::{errors_in, last_words, shows_service};
 use quorate_module::Ctx;
 use quorate_settings::{Settings, URLS};
 use quorate_system::netlink;
@@ -203,11 +203,7 @@ impl Attempt<'_> {
             }
             // a port that closes ends the connections that wait there, too
             let answers = |port: &SocketAddr| is_answered(port) && is_answered(port);
-            let serves = if ports.is_empty() {
-                printed().contains("serving client")
-            } else {
-                ports.iter().all(answers)
-            };
+            let serves = if ports.is_empty() { shows_service(&printed()) } else { ports.iter().all(answers) };
             if let Some(status) = etcd.try_wait()? {
                 return Ok(Ending::Ends(last_words(&printed()).unwrap_or_else(|| status.to_string())));
             } else if serves {
