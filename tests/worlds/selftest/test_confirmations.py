@@ -29,6 +29,7 @@ class Cluster:
     wakes_as_primary: bool = False
     answers_late: bool = False  # the old primary's last answer reaches its client only after the fault
     lost_rows: int = 0
+    drops_address: bool = False  # for a moment
     serves_meanwhile: bool = True
     serves_afterwards: bool = True
     replicates_afterwards: bool = True
@@ -73,6 +74,9 @@ class Cluster:
 def live_through(event: str, cluster: Cluster) -> tuple[Ending, str]:
     site = mock.Mock(databases=[OLD, NEW], transcript=[])
     site.ask.return_value.returncode = 0
+    site.run.return_value = (
+        f"Deleted 2: eth0    inet {VIRTUAL_IP}/24 scope global secondary eth0" * cluster.drops_address
+    )
     stand_ins = {
         (outages, "advised"): lambda _: cluster.advice,
         (outages, "compact"): lambda _: None,
@@ -144,6 +148,9 @@ class Claims(unittest.TestCase):
 
     def test_a_failover_without_need(self):
         self.ends("harm", "has stepped down", "etcd-stopped")
+
+    def test_the_address_flaps(self):
+        self.ends("harm", "has lost the virtual IP", "member-cut-from-peers", fails_over=False, drops_address=True)
 
     def test_no_writes(self):
         self.ends("harm", "while the fault lasts", "primary-killed", serves_meanwhile=False)
