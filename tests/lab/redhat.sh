@@ -19,6 +19,9 @@ pack='pack() {
 }
 '
 
+# PGDG's package of etcd has a file where Quorate writes its own.
+sample='mkdir -p /opt/build/etcd/etc/etcd; echo ETCD_DATA_DIR=/var/lib/etcd/default.etcd >/opt/build/etcd/etc/etcd/etcd.conf'
+
 # build_rpms HOST: packages for tests of the module: `lab-tool` in three versions, with a library, documentation and an older name.
 build_rpms() {
   on "$1" bash -s <<SH
@@ -54,8 +57,7 @@ User=etcd
 EnvironmentFile=-/etc/etcd/etcd.conf
 ExecStart=/usr/bin/etcd
 U
-# the package has a sample where Quorate writes its own file
-mkdir -p /opt/build/etcd/etc/etcd; printf '%s\n' ETCD_NAME=default ETCD_DATA_DIR=/var/lib/etcd/default.etcd >/opt/build/etcd/etc/etcd/etcd.conf
+$sample
 cat >/opt/build/etcd.scripts <<S
 %pre
 getent passwd etcd >/dev/null || useradd --system --home-dir /var/lib/etcd --shell /sbin/nologin etcd
@@ -99,10 +101,11 @@ SH
 
 # newer_etcd_rpm FOLDER HOST: the programs below FOLDER as a package of etcd in the current folder; the host has forgotten dpkg by now.
 newer_etcd_rpm() {
-  on "$2" 'rm -rf /opt/build/etcd/usr; mkdir -p /opt/build/etcd/usr/bin; cat >/opt/build/etcd/usr/bin/etcd; chmod 755 /opt/build/etcd/usr/bin/etcd' <"$1/usr/bin/etcd" &&
+  on "$2" 'rm -rf /opt/build/etcd; mkdir -p /opt/build/etcd/usr/bin; cat >/opt/build/etcd/usr/bin/etcd; chmod 755 /opt/build/etcd/usr/bin/etcd' <"$1/usr/bin/etcd" &&
     on "$2" 'cat >/opt/build/etcd/usr/bin/etcdctl; chmod 755 /opt/build/etcd/usr/bin/etcdctl' <"$1/usr/bin/etcdctl" && on "$2" bash -s <<SH
 set -eu
 $pack
+$sample
 pack etcd "\$(/opt/build/etcd/usr/bin/etcd --version | sed -n 's/^etcd Version: //p')" x86_64
 SH
   local file; file=$(on "$2" 'ls -t /opt/rpms/x86_64/etcd-3*.rpm | head -n 1') && on "$2" cat "$file" >"${file##*/}" && on "$2" rm "$file" && echo "${file##*/}"
