@@ -92,11 +92,25 @@ def member_stopped(site: Site, host: str) -> AbstractContextManager[None]:
     return members_stopped(site, [member])
 
 
+def wait_for_a_renewal(site: Site) -> None:
+    lease = int(re.findall(r'"Lease" : (\d+)', must(site.ask("get /pg/pg-test/leader -w fields")))[0])
+    seconds = [0]
+
+    def has_risen() -> bool:
+        seconds.append(json.loads(must(site.ask(f"lease timetolive {lease:x} -w json")))["ttl"])
+        return 0 < seconds[-2] < seconds[-1]
+
+    if not soon(has_risen):
+        raise Ending("stuck", "Patroni does not renew its leader key")
+
+
 @contextmanager
 def disk_stalled(site: Site, host: str) -> Iterator[None]:
     """That of etcd's leader: its next fsync does not return, while its process keeps answering."""
     site.make_leader(member := member_in_use(site, host))
     pid = next(pid for _, name, pid in site.lab.processes(member) if name == "etcd")
+    # A request in the first seconds would only time out. The next renewal meets a member that knows it no longer leads.
+    wait_for_a_renewal(site)
     delay = ["-etrace=fdatasync", "-einject=fdatasync:delay_enter=600s"]
     with subprocess.Popen(["strace", "-qf", "-o/dev/null", f"-p{pid}", *delay]) as strace:
         try:
