@@ -81,10 +81,11 @@ def members_stopped(site: Site, members: list[str]) -> Iterator[None]:
 def member_in_use(site: Site, host: str) -> str:
     """The one to which the Patroni of this host is connected."""
     sockets = site.run([host], f"ss -Htnp state established | grep 'pid={postgres.process(site, host)},'")
-    used = [member for member in site.hosts if f"{member}:{site.layout.port}" in sockets]
-    if not used:
+    counts = {member: sockets.count(f"{member}:{site.layout.port}") for member in site.hosts}
+    if not any(counts.values()):
         raise Ending("skipped", f"Patroni on {host} is connected to no member")
-    return used[0]
+    # Beside its requests and its watch, it may have a connection left to the member that it has asked first.
+    return max(counts, key=counts.__getitem__)
 
 
 def member_stopped(site: Site, host: str) -> AbstractContextManager[None]:
