@@ -14,6 +14,7 @@ from .common import (
     CONVERGE,
     REINSTALLED,
     THREE,
+    THREE_ALONE,
     changes_everywhere,
     expect,
     follow_certificate,
@@ -131,7 +132,7 @@ def renew_by_request(site: Site, operator: Operator) -> None:
     )
 
 
-@operation(1, needs=THREE)
+@operation(1, needs=THREE_ALONE)  # a running etcdctl would keep the former CA
 def to_company_ca(site: Site, operator: Operator) -> None:
     def trust(*files: Path) -> None:
         both.write_text("".join(file.read_text() for file in files))

@@ -53,7 +53,7 @@ def restart_ad_hoc(site: Site, operator: Operator) -> None:
         one_after_another(site)
 
 
-@operation(1, needs=THREE)
+@operation(1, needs=THREE_ALONE)  # a writer would lack a login, too
 def restart_without_a_login(site: Site, operator: Operator) -> None:
     """Authentication is on, and the project lacks the operator's certificate."""
     site.ask("user add root:secret")  # it may exist
