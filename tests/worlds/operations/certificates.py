@@ -13,7 +13,6 @@ from world import plain
 from .common import (
     CONVERGE,
     REINSTALLED,
-    THREE,
     THREE_ALONE,
     changes_everywhere,
     expect,
