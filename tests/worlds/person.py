@@ -218,7 +218,7 @@ class Operator:
             )
 
     def obey(self, command: str, may_be_killed: bool = True) -> None:
-        if not re.match(r"(quorate|ssh|\./[\w-]+\.yml) ", command):
+        if not re.match(r"(quorate|ssh|\./[\w-]+\.yml)( |$)", command):
             raise Ending("stuck", f"`{command}` is no command for the hosts")
         for _ in range(3):
             before = witness.at_rest(self.site)
