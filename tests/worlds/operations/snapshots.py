@@ -111,7 +111,7 @@ def restore_only_a_whole_file(site: Site, operator: Operator) -> None:
     must(site.ask("put /late yes"))
     odd = "my {{ backup }} 'é'.db"
     must(
-        site.lab.shell(f"""cp {newest_snapshot(site)} s.db; cp s.db "{odd}"; head -c -100 s.db >cut.db
+        site.lab.shell(f"""gzip -cdf {newest_snapshot(site)} >s.db; cp s.db "{odd}"; head -c -100 s.db >cut.db
         {{ head -c 4096 s.db; printf X; tail -c +4098 s.db; }} >flipped.db""")
     )
     operator.again("etcd-restore.yml -e etcd_snapshot=s.db")
