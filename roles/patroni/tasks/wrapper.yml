@@ -7,7 +7,8 @@
       - -ec
       - |
         [ -e /usr/bin/patroni ] || exit 0
-        copy=$(mktemp); trap 'rm "$copy"' EXIT
+        # Python imports from the folder of its script, so nobody else may write there.
+        folder=$(mktemp -d); trap 'rm -r "$folder"' EXIT; copy=$folder/wrapper
         head -n 1 /usr/bin/patroni | tee "$copy"; tail -n +2 >>"$copy"
         $(sed -n '1s/^#!//p' "$copy") "$copy" --corrections
     stdin: "{{ lookup('ansible.builtin.file', role_path ~ '/files/patroni') }}"
