@@ -317,6 +317,9 @@ argument_specs:
       etcd_allow_outage:
         type: bool
         description: Allow a cluster of one or two voters to be unavailable during a step, as `--allow outage` does.
+      etcd_allow_lost_rows:
+        type: bool
+        description: Allow an instance of PostgreSQL that may lack confirmed rows to become the primary, as `--allow lost-rows` does.
       etcd_allow_degraded:
         type: bool
         description: Allow a step on a member while another one is not healthy, as `--allow degraded` does.

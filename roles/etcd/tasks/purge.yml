@@ -17,6 +17,11 @@
   become: false
   when: etcd_do.purge.hosts | length > 0
 
+- name: Check that PostgreSQL loses no rows if etcd starts empty
+  etcd_client_plan:
+    request: rebuild
+  when: etcd_do.purge.pauses_postgres
+
 # The whole cluster is purged: without a snapshot, its data would be on the hosts only, and later purges could delete it.
 - name: Save a snapshot of the data
   ansible.builtin.include_tasks: save.yml

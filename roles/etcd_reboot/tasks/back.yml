@@ -44,4 +44,4 @@
         timeout: "{{ etcd_reboot_timeout if etcd_drain.member.has_quorum else 30 }}"
       when: etcd_returns and not ansible_check_mode
 
-    - ansible.builtin.import_tasks: ready.yml
+    - ansible.builtin.import_tasks: returned.yml

@@ -5,7 +5,7 @@
     - ansible.builtin.import_tasks: away.yml
       vars:
         etcd_goes_for: reboot
-    - ansible.builtin.import_tasks: ready.yml
+    - ansible.builtin.import_tasks: returned.yml
 
 - ansible.builtin.include_tasks: patch.yml
   when: etcd_reboot_playbook != ''

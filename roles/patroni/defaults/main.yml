@@ -28,7 +28,7 @@ pg_ttl: 30
 pg_loop_wait: 10
 pg_retry_timeout: 10
 
-pg_launch_timeout: 180      # s to wait until the cluster has a primary, and until a replica has copied its data
+pg_launch_timeout: 180      # s to wait until the cluster has a primary, and for a new replica whose copy does not progress
 
 # ── etcd ────────────────────────────────────────────────────────────────────────────────────────────────────
 pg_etcd_cluster: "{{ groups['etcd'] | map('extract', hostvars, 'etcd_cluster') | min }}"  # the etcd cluster of the inventory that Patroni uses

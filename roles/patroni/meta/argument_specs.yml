@@ -63,7 +63,7 @@ argument_specs:
       pg_launch_timeout:
         type: int
         default: 180
-        description: Seconds to wait until the cluster has a primary, and until a replica has copied its data.
+        description: Seconds to wait until the cluster has a primary, and for a new replica whose copy does not progress.
       pg_etcd_cluster:
         type: str
         default: "{{ groups['etcd'] | map('extract', hostvars, 'etcd_cluster') | min }}"

@@ -1,6 +1,12 @@
-# The primary starts first, since replicas copy its data; if it has lost that, the instances with data do. If everything runs already,
-# nothing is changed.
+# The instances with the newest rows start first, or in a new cluster the primary. If everything runs already, nothing is changed.
 - ansible.builtin.import_tasks: found.yml
+
+- name: Check that the start of Patroni harms no data
+  ansible.builtin.assert:
+    that: pg_found.start_refusal == ''
+    fail_msg: "{{ inventory_hostname }}: {{ pg_found.start_refusal }}"
+    quiet: true
+  any_errors_fatal: true
 
 - name: Start Patroni on the primary
   ansible.builtin.systemd_service:
@@ -39,6 +45,18 @@
   when: not pg_found.starts_first
 
 - ansible.builtin.import_tasks: reload.yml
+
+- when: pg_found.copies and not ansible_check_mode
+  block:
+    - name: Wait until the replica has copied its data
+      etcd_patroni:
+        state: copied
+        timeout: "{{ pg_launch_timeout }}"
+  rescue:
+    - ansible.builtin.import_tasks: timed_out.yml
+      vars:
+        pg_awaited: "the copy of the data to {{ pg_name }} has not progressed"
+        pg_awaited_unit: patroni
 
 - when: not ansible_check_mode
   block:

@@ -171,7 +171,7 @@ def reboot_without_a_successor(site: Site, operator: Operator) -> None:
         postgres.ask(site, postgres.primary(site), "select pg_logical_emit_message(true, 'lag', repeat('x', 5000000))")
     )
     status_comes(operator, lambda printed: "MiB behind" in printed)
-    operator.refuses("etcd-reboot.yml", "no replica to take over .*bytes behind")
+    operator.refuses("etcd-reboot.yml", "no replica to take over .*bytes behind|does not replicate")
     site.run([replica], f"kill -CONT {receiver}")
     status_comes(operator, lambda printed: "behind" not in printed)
 

@@ -23,6 +23,8 @@ use std::path::Path;
 
 /// Keys with names of instances that may be outdated: the primary, a planned switchover, and the synchronous replicas.
 const OUTDATED: [&str; 3] = ["leader", "failover", "sync"];
+/// The key with the primary's position. Without it, Quorate does not take the history in a snapshot for the present one.
+const POSITION: &str = "status";
 /// Each directory of a Patroni cluster has this key.
 const MARK: &str = "initialize";
 /// Settings by which a key `config` is known as Patroni's.
@@ -108,7 +110,7 @@ pub fn hide_outdated(database: &Path, check: bool) -> Result<Vec<String>> {
         let Some((folder, name)) = key.rsplit_once('/') else { return Ok(()) };
         if name == MARK {
             folders.insert(folder.to_owned());
-        } else if OUTDATED.contains(&name) {
+        } else if OUTDATED.contains(&name) || name == POSITION {
             found.push((folder.to_owned(), name.to_owned(), offset + folder.len() as u64 + 1));
         }
         Ok(())
@@ -175,6 +177,7 @@ mod tests {
             "/pg/a/members/leader",
             "/pg/a/config",
             "/pg/b/failover",
+            "/pg/b/status",
             "/pg/b/initialize",
             "leader",
             "initialize",
@@ -188,6 +191,7 @@ mod tests {
             "/pg/a/members/leader",
             "/pg/a/config",
             "/pg/b/-ailover",
+            "/pg/b/-tatus",
             "/pg/b/initialize",
             "leader",
             "initialize",
@@ -196,7 +200,7 @@ mod tests {
             let database = dir.path().join(format!("db{pages}"));
             let values: Vec<Vec<u8>> = before.iter().map(|key| revision(key)).collect();
             std::fs::write(&database, fixture::database("key", &values, pages)).unwrap();
-            let hidden = ["/pg/a/-eader", "/pg/a/-ync", "/pg/b/-ailover"];
+            let hidden = ["/pg/a/-eader", "/pg/a/-ync", "/pg/b/-ailover", "/pg/b/-tatus"];
             assert_eq!(hide_outdated(&database, true).unwrap(), hidden);
             assert_eq!(keys(&database), before, "check mode changes nothing");
             assert_eq!(hide_outdated(&database, false).unwrap(), hidden);

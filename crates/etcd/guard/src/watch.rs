@@ -196,7 +196,7 @@ impl Pause {
         let is_lost = since.is_none()
             && settings.standby.is_none()
             && keys.lacks_leader()
-            && keys.obstacle(None).is_none()
+            && keys.has_candidate()
             && self.is_primary_lost(true).await;
         let ends = match since {
             Some(since) => {

@@ -155,19 +155,15 @@ pub struct Patroni {
 pub struct Postgres {
     /// Its data directory.
     pub data: String,
-    /// The system identifier of that data.
-    pub identifier: Option<u64>,
+    /// What is in it, and what its server says.
+    #[serde(default)]
+    pub database: quorate_postgres::Database,
     /// The settings of its cluster as Patroni last saw them, as JSON.
     pub settings: Secret,
     /// It has started, and neither stops nor recovers from a crash.
     pub runs: bool,
     /// It runs as a primary.
     pub is_primary: bool,
-    /// It runs, and the host receives a write-ahead log.
-    pub replicates: bool,
-    /// The hosts to which it streams that log.
-    #[serde(default)]
-    pub receivers: Vec<String>,
 }
 
 /// A vip-manager, with what it runs with, or else would start with.

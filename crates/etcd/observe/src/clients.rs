@@ -59,6 +59,11 @@ pub fn group(context: &EtcdContext, name: &str) -> Vec<String> {
     all.into_iter().map(|id| inventory.host_name(id).to_string()).collect()
 }
 
+/// Whether the user accepts that an instance of PostgreSQL without all confirmed rows becomes the primary.
+pub fn allows_lost_rows(scope: &quorate_vars::TaskScope) -> bool {
+    flag(scope, "etcd_allow_lost_rows")
+}
+
 /// Who updates the endpoints in this file of a host.
 pub fn keeper(context: &EtcdContext, host: &str, file: &str) -> Keeper {
     let is_in = |name: &str| group(context, name).iter().any(|other| other == host);
@@ -335,11 +340,6 @@ impl Inspected {
         let is_named =
             |it: &&Instance| patronis.iter().any(|one| one.host == it.host && one.key() == it.key());
         self.instances.iter().filter(is_named).cloned().collect()
-    }
-
-    /// Whether the PostgreSQL of one of these Patronis takes writes.
-    async fn takes_writes(&self, context: &EtcdContext, patronis: &[&Patroni]) -> bool {
-        join_all(self.instances_of(patronis).iter().map(|it| it.takes_writes(context))).await.contains(&true)
     }
 
     /// All facts. If authentication is on, the hosts of the members are asked for their certificates.

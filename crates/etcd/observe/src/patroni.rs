@@ -11,3 +11,4 @@ mod sources;
 pub mod switchover;
 pub mod values;
 pub mod vip;
+pub mod wal;

@@ -12,6 +12,7 @@ pub mod configuration;
 pub mod connections;
 pub mod credentials;
 mod cures;
+mod database;
 pub mod departure;
 pub mod endpoints;
 mod faults;
@@ -230,12 +231,10 @@ pub struct Patroni {
     pub is_frozen: bool,
     /// Whether its process has a watchdog open; `None` if that was not seen.
     pub has_watchdog: Option<bool>,
-    /// PostgreSQL receives the log of another instance.
-    pub replicates: bool,
-    /// Its data directory has no database.
-    pub is_empty: bool,
-    /// The hosts to which PostgreSQL streams its own.
-    pub receivers: Vec<String>,
+    /// What its host has read of PostgreSQL.
+    pub database: quorate_postgres::Database,
+    /// Where replicas connect to PostgreSQL, as `host:port`.
+    pub endpoint: String,
     /// The settings of its cluster as it last saw them.
     pub settings: Option<Settings>,
     /// What its log has lately named as the reason why it cannot use etcd.
@@ -306,6 +305,23 @@ impl Patroni {
     /// Whether neither it nor its PostgreSQL is known to run.
     pub fn is_off(&self) -> bool {
         !self.runs() && (self.is_idle || self.data.is_empty())
+    }
+
+    /// Whether its data directory has no database.
+    pub fn is_empty(&self) -> bool {
+        self.data.starts_with('/') && self.database.identifier.is_none()
+    }
+
+    /// The addresses to which its PostgreSQL streams.
+    pub fn receivers(&self) -> impl Iterator<Item = &String> {
+        let senders = self.database.seen().into_iter().flat_map(|view| &view.senders);
+        senders.filter(|sender| sender.streams && !sender.address.is_empty()).map(|sender| &sender.address)
+    }
+
+    /// The host of the primary that it has followed before it stopped. No key names that one once it has stopped, too.
+    pub fn former_primary(&self) -> Option<&str> {
+        let has_stopped = self.is_idle && self.settings.is_none_or(|settings| settings.standby.is_none());
+        self.database.upstream.as_deref().filter(|_| has_stopped).map(database::host_of)
     }
 
     /// Whether its host shows that it does not look after a PostgreSQL, although it is meant to.
@@ -420,8 +436,8 @@ impl Clients {
         let registered = self.registered().filter(|it| it.prefix() == Some(&primary.prefix));
         let known: Vec<&String> =
             patronis.iter().map(|it| &it.host).chain(registered.map(|it| &it.host)).collect();
-        let others = primary.receivers.iter().filter(|host| !known.contains(host));
-        others.filter(|_| primary.receivers.len() >= known.len()).cloned().collect()
+        let others = primary.receivers().filter(|host| !known.contains(host));
+        others.filter(|_| primary.receivers().count() >= known.len()).cloned().collect()
     }
 
     /// The release of a Patroni; empty if it is unknown.

@@ -238,6 +238,8 @@ async fn find_clients(
     };
     let found = with_keys(&inspected).await;
     let named = found.registered().map(|it| it.host.clone());
+    let named =
+        named.chain(found.patronis.iter().filter_map(|patroni| Some(patroni.former_primary()?.to_owned())));
     let named: BTreeSet<String> =
         named.filter(|it| discovery::is_other_machine(it) && !hosts.contains(it)).collect();
     if named.is_empty() {

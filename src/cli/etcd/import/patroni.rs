@@ -1,6 +1,7 @@
 //! Finds the hosts with a Patroni that uses the cluster, for the group `etcd_clients`.
 //!
-//! Those of members, and those that the user has named, are found by their processes. Others are found by their keys in etcd, and are not connected to.
+//! Those of members, and those that the user has named, are found by their processes. Others are found by their keys in etcd, or as the
+//! primary of a stopped replica, and are not connected to.
 
 use super::found::FoundMember;
 use quorate_cluster::{Access, MemberClient};
@@ -31,6 +32,7 @@ pub(super) async fn hosts(
     for instance in instances {
         let key = live.iter().position(|it| it.key == instance.key());
         if key.map(|at| live.remove(at)).is_some() || instance.uses(&known, false) {
+            hosts.extend(instance.former_primary().filter(|host| is_other_machine(host)).map(str::to_owned));
             hosts.insert(instance.facts.host);
         }
     }

@@ -2,8 +2,8 @@
 
 use crate::cli::etcd::hosted::Purpose;
 use quorate_planner::risk::{
-    BROKEN_CLIENTS, DEGRADED, EMPTY_CLUSTER, FAILOVER, NEW_CA, NEW_KEYS, NO_COPY, OUTAGE, QUORUM_LOSS, Risk,
-    SHRINK,
+    BROKEN_CLIENTS, DEGRADED, EMPTY_CLUSTER, FAILOVER, LOST_ROWS, NEW_CA, NEW_KEYS, NO_COPY, OUTAGE,
+    QUORUM_LOSS, Risk, SHRINK,
 };
 use std::time::Duration;
 
@@ -166,7 +166,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
         without_project: Some(Purpose::KeepsMembers),
         about: "Bring a drained host back into service",
         argument: Argument::Hosts { required: true, help: "The host" },
-        risks: &[DEGRADED, BROKEN_CLIENTS],
+        risks: &[DEGRADED, LOST_ROWS, BROKEN_CLIENTS],
         examples: &["undrain 10.10.10.12"],
         details: "The command ends once the member has caught up, and the replica streams. If the run is interrupted, the same command finishes it.",
     ),
@@ -241,7 +241,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
         ],
         has_pods: true,
         is_for_whole_cluster: true,
-        risks: &[FAILOVER, BROKEN_CLIENTS, NEW_CA, NEW_KEYS],
+        risks: &[FAILOVER, LOST_ROWS, BROKEN_CLIENTS, NEW_CA, NEW_KEYS],
         examples: &["restore files/backup/etcd/etcd-20261121T134501Z.db", "restore s3://backups/etcd/etcd-20261121T134501Z.db --yes"],
         details: "The old data directories are renamed, not deleted. If the run is interrupted, the same command finishes it. To bring back some keys and keep all other writes, use `quorate undo`.",
     ),
@@ -255,7 +255,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
         ],
         has_pods: true,
         is_for_whole_cluster: true,
-        risks: &[FAILOVER, BROKEN_CLIENTS, NO_COPY],
+        risks: &[FAILOVER, LOST_ROWS, BROKEN_CLIENTS, NO_COPY],
         examples: &["recover", "recover --fenced 10.10.10.12 --yes"],
         details: "This is the last resort: writes that the surviving member did not receive are lost. If a majority still has its data, the command refuses. If the run is interrupted, the same command finishes it.",
     ),

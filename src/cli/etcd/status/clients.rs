@@ -177,7 +177,7 @@ fn instance(clients: &Clients, patroni: &Patroni) -> InstanceStatus {
         role: match () {
             () if clients.leads_standby(patroni) => "standby",
             () if clients.leads(patroni) => "leader",
-            () if key.is_some() || !is_read && patroni.replicates => "replica",
+            () if key.is_some() || !is_read && clients.streams(patroni) => "replica",
             () => "none",
         },
         state: state.to_owned(),

@@ -11,7 +11,7 @@ use quorate_observe::EtcdCall;
 use quorate_observe::context::cluster::{inventories, policy};
 use quorate_observe::context::refusal::{RefusedStep, UNCHANGED};
 use quorate_observe::patroni::{keys, switchover};
-use quorate_planner::clients::{Clients, ClusterKeys};
+use quorate_planner::clients::Clients;
 use quorate_report::Event;
 use quorate_value::quote::shell;
 use std::sync::atomic::Ordering;
@@ -40,8 +40,8 @@ enum Lack {
 /// What the wait for one instance has done so far.
 #[derive(Default)]
 struct Progress {
-    /// The primary's position at the first look, and the time of that.
-    first: Option<(Option<u64>, Instant)>,
+    /// When the instance was first judged.
+    first: Option<Instant>,
     /// The number of switchovers that were asked for, and the time and the answer of the last one.
     asked: Option<(usize, Instant, String)>,
     /// The user accepts that an instance is not back.
@@ -133,7 +133,7 @@ impl Guard {
         let loop_wait =
             rule::find(&clients, &own.name).and_then(|it| clients.settings(it)).unwrap_or_default().loop_wait;
         let patience = state::timeout(call).min(TRANSIENT_TIMEOUT) + 2 * loop_wait;
-        let since = progress.first.map_or(now, |(_, since)| since);
+        let since = progress.first.unwrap_or(now);
         let no_replica = |why: String, until| Err(Obstacle { kind: Lack::Replica, why, until });
         let moved = progress
             .asked
@@ -216,7 +216,6 @@ impl Guard {
             taken.observer.add_others(&mut clients, &leaving).await;
         }
 
-        let position = clients.keys.get(&own.prefix).and_then(ClusterKeys::position);
         let question = Question {
             name: &own.name,
             cost: taken.cost,
@@ -224,7 +223,6 @@ impl Guard {
             stopped: names(&is_stopped),
             // A plan stops nothing.
             leaving: names(&|it| leaving.contains(&it.host) || call.check && is_stopped(it)),
-            position: progress.first.and_then(|(first, _)| first).or(position),
         };
         let mut verdict = rule::decide(&clients, &question);
         let scheduled =
@@ -237,7 +235,7 @@ impl Guard {
         }
 
         if !matches!(verdict, Verdict::NotBack(..)) {
-            progress.first.get_or_insert((position, Instant::now()));
+            progress.first.get_or_insert_with(Instant::now);
         }
         for name in question.expected.iter().filter(|name| rule::trouble(&clients, name).is_none()) {
             taken.observer.cluster.mark(name, None);
@@ -265,7 +263,7 @@ impl Guard {
             }
         };
 
-        let candidate = candidates.iter().cycle().nth(count).map(String::as_str);
+        let candidate = &candidates[count % candidates.len()];
         let answer = keys::printable(&switchover::request(context, own, candidate).await);
         self.memory.note_change(true);
         progress.asked = Some((count + 1, Instant::now(), answer.clone()));

@@ -15,7 +15,7 @@ use quorate_observe::patroni::keys;
 use quorate_observe::reach::ClusterConnections;
 use quorate_observe::routes::HelperRoute;
 use quorate_observe::{EtcdCall, report};
-use quorate_planner::clients::{Api, Clients, ClusterKeys, Seen, UnitState};
+use quorate_planner::clients::{Api, Clients, ClusterKeys, Patroni, Seen, UnitState};
 use quorate_value::str_of;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -105,7 +105,7 @@ impl Observer {
         let keys = clients.keys.values().flat_map(|keys| keys.members.values());
         let of_keys =
             keys.filter_map(|key| Some(key.api_address.rsplit_once(':')?.0.trim_matches(['[', ']'])));
-        let receivers = clients.patronis.iter().flat_map(|it| &it.receivers).map(String::as_str);
+        let receivers = clients.patronis.iter().flat_map(Patroni::receivers).map(String::as_str);
         let addresses: BTreeSet<&str> = of_keys.chain(receivers).collect();
 
         let name = text(&self.context.scope(&self.own.host), "pg_cluster");

@@ -1,10 +1,10 @@
 //! Decides from facts alone whether a PostgreSQL cluster can spare an instance.
 //!
 //! Not here: what is wrong with an instance (`quorate_planner::clients::faults`), and whether a replica can take over
-//! (`ClusterKeys::obstacle`).
+//! (`quorate_postgres`).
 
 use super::cost::Cost;
-use quorate_planner::clients::{Clients, ClusterKeys, Fault, Patroni, UnitState, WantedClients, faults};
+use quorate_planner::clients::{Clients, Fault, Patroni, UnitState, WantedClients, faults};
 
 /// A task on one instance, and what its run has done to the others. All are names of Patronis.
 #[derive(Debug, Clone)]
@@ -17,8 +17,6 @@ pub(super) struct Question<'a> {
     pub(super) stopped: Vec<String>,
     /// They stop at the same time.
     pub(super) leaving: Vec<String>,
-    /// The primary's position at the first look. Each key is written at another moment.
-    pub(super) position: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +29,7 @@ pub(super) enum Verdict {
     Spared,
     /// The primary goes, for this reason. No order of tasks avoids that, or the playbook intends it.
     Outage(&'static str),
-    /// The primary moves first: to one of these, or to any replica if there is no name.
+    /// The primary moves first: to one of these, of which the first is the best.
     Switchover(Vec<String>),
     /// This instance of `expected` does not work, for this reason.
     NotBack(String, String),
@@ -51,7 +49,7 @@ pub(super) fn trouble(clients: &Clients, name: &str) -> Option<String> {
         return Some(format!("the host of {name} does not answer, or has no such Patroni"));
     };
     let fault = faults(clients, &WantedClients::default()).into_iter().find(|it| it.is_about(patroni));
-    let serves = patroni.runs() && !patroni.is_idle && (clients.leads(patroni) || patroni.replicates);
+    let serves = patroni.runs() && !patroni.is_idle && (clients.leads(patroni) || clients.streams(patroni));
     let otherwise = || (!serves).then(|| format!("PostgreSQL on {} does not replicate", patroni.host));
     fault.map(|it| it.to_string()).or_else(otherwise)
 }
@@ -91,7 +89,8 @@ pub(super) fn decide(clients: &Clients, question: &Question<'_>) -> Verdict {
 }
 
 fn of_primary(clients: &Clients, own: &Patroni, question: &Question<'_>) -> Verdict {
-    let keys = clients.keys.get(&own.prefix);
+    let (keys, postgres) = (clients.keys.get(&own.prefix), clients.postgres(&own.prefix));
+    let objection = |name: &str| postgres.check_promotion(postgres.instance(name)?).err();
     let mut names: Vec<&String> = clients
         .patronis
         .iter()
@@ -112,37 +111,35 @@ fn of_primary(clients: &Clients, own: &Patroni, question: &Question<'_>) -> Verd
     let (mut staying, mut down): (Vec<&String>, Vec<&String>) =
         names.iter().copied().partition(|name| runs(name));
     let has_no_other = staying.is_empty();
-    staying.retain(|name| obstacle(keys, name, None).is_none());
+    staying.retain(|name| !objection(name).is_some_and(|objection| objection.is_intended()));
     // One that was never started is no replica yet.
-    down.retain(|name| !question.stopped.contains(name) && find(clients, name).is_none_or(|it| !it.is_empty));
+    down.retain(|name| {
+        !question.stopped.contains(name) && find(clients, name).is_none_or(|it| !it.is_empty())
+    });
 
     let unfit = |name: &str| {
         let patroni = find(clients, name);
         let state =
             keys.and_then(|it| it.members.get(name)).map(|key| &key.state).filter(|it| *it != "running");
-        let has_address = own.vip.as_ref().is_some_and(|vip| vip.has_address);
-        let lacks_vip =
-            patroni.is_some_and(|it| it.vip.as_ref().is_none_or(|vip| vip.state != UnitState::Running));
         (patroni.and_then(|_| trouble(clients, name)))
             .or_else(|| state.map(|state| format!("{name} has the state `{state}`")))
-            .or_else(|| obstacle(keys, name, question.position))
-            .or_else(|| (has_address && lacks_vip).then(|| format!("no vip-manager runs beside {name}")))
+            .or_else(|| objection(name).map(|objection| objection.to_string()))
     };
-    let fit: Vec<String> =
-        staying.iter().filter(|name| unfit(name).is_none()).map(ToString::to_string).collect();
+    // Without keys, a replica whose host was not found is known only to the model.
+    let is_fit = |name: &String| {
+        let is_found = names.contains(&name) || question.leaving.contains(name);
+        if is_found { staying.contains(&name) && unfit(name).is_none() } else { keys.is_none() }
+    };
+    let successors = postgres.successors().unwrap_or_default();
+    let fit: Vec<String> = successors.iter().map(|instance| instance.name.clone()).filter(is_fit).collect();
     if !fit.is_empty() {
-        let is_any = fit.len() == names.len() && question.leaving.is_empty();
-        return Verdict::Switchover(if is_any { Vec::new() } else { fit });
+        return Verdict::Switchover(fit);
     }
     if !staying.is_empty() {
         let why: Vec<String> = staying.iter().filter_map(|name| unfit(name)).collect();
         return Verdict::NoReplica { why: why.join("; "), may_pass: true };
     }
 
-    // Without keys, a replica whose host was not found shows only by its stream.
-    if keys.is_none() && own.receivers.len() > names.len() + question.leaving.len() {
-        return Verdict::Switchover(Vec::new());
-    }
     if question.cost == Cost::Restart && !down.is_empty() {
         let why: Vec<String> = down.iter().filter_map(|name| trouble(clients, name)).collect();
         return Verdict::NoReplica { why: why.join("; "), may_pass: false };
@@ -150,28 +147,33 @@ fn of_primary(clients: &Clients, own: &Patroni, question: &Question<'_>) -> Verd
     Verdict::Outage(if has_no_other { "no other instance keeps running" } else { ALONE })
 }
 
-/// Why the keys keep this one replica from taking over.
-fn obstacle(keys: Option<&ClusterKeys>, name: &str, position: Option<u64>) -> Option<String> {
-    let mut keys = keys.filter(|it| it.members.contains_key(name))?.clone();
-    keys.members.retain(|other, _| other == name);
-    keys.obstacle(position)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use quorate_planner::clients::{LeaderKey, MemberKey, PauseOwner, Settings, VipManager};
+    use quorate_postgres::{Database, Sender, Synchronous, View};
     use std::time::{Duration, Instant};
 
     /// The primary `p` with the virtual IP, and the replicas `a` and `b`.
     fn cluster() -> Clients {
+        let sender = |name: &str| Sender {
+            name: name.into(),
+            streams: true,
+            is_synchronous: true,
+            ..Sender::default()
+        };
+        let view = |name: &str| match name {
+            "p" => View { senders: ["a", "b"].map(sender).into(), ..View::default() },
+            _ => View { receives: true, ..View::default() },
+        };
         let patroni = |name: &str| Patroni {
             host: name.into(),
             name: name.into(),
             prefix: "/pg/db/".into(),
             state: UnitState::Running,
             primary: name == "p",
-            replicates: name != "p",
+            data: "/data".into(),
+            database: Database { identifier: Some(1), view: Some(Ok(view(name))), ..Database::default() },
             vip: Some(VipManager {
                 state: UnitState::Running,
                 has_address: name == "p",
@@ -206,27 +208,34 @@ mod tests {
 
     /// `state` has words such as `a=lags`.
     fn verdict(name: &str, cost: Cost, state: &str) -> String {
-        let (mut clients, position) = (cluster(), Some(1 << 30));
-        let mut question =
-            Question { name, cost, expected: vec![], stopped: vec![], leaving: vec![], position };
+        let mut clients = cluster();
+        let mut question = Question { name, cost, expected: vec![], stopped: vec![], leaving: vec![] };
         for (name, fact) in state.split_whitespace().filter_map(|word| word.split_once('=')) {
+            if let Some(Ok(view)) = &mut clients.patronis[0].database.view {
+                view.senders
+                    .retain(|sender| sender.name != name || !["down", "cut", "expired"].contains(&fact));
+                for sender in view.senders.iter_mut().filter(|sender| sender.name == name && fact == "lags") {
+                    sender.lag = Some(1 << 30);
+                }
+            }
             let keys = clients.keys.values_mut().next().unwrap();
             let patroni = clients.patronis.iter_mut().find(|it| it.name == name).unwrap();
             match fact {
                 "expected" => question.expected.push(name.into()),
                 "stopped-by-run" => question.stopped.push(name.into()),
                 "leaves" => question.leaving.push(name.into()),
-                "down" => (patroni.state, patroni.replicates) = (UnitState::Stopped, false),
-                "empty" => patroni.is_empty = true,
-                "silent" => patroni.state = UnitState::Unreachable,
-                "cut" => patroni.replicates = false,
+                "down" => (patroni.state, patroni.is_idle) = (UnitState::Stopped, true),
+                "empty" => patroni.database.identifier = None,
+                "silent" => (patroni.state, patroni.database) = (UnitState::Unreachable, Database::default()),
+                "cut" | "lags" => {}
                 "no-vip" => patroni.vip = None,
                 "expired" => drop(keys.members.remove(name)),
-                "lags" => keys.members.get_mut(name).unwrap().position = Some(0),
                 "nofailover" => keys.members.get_mut(name).unwrap().no_failover = true,
                 "pauses" => keys.settings.as_mut().unwrap().pause = Some(PauseOwner::Operator),
                 "sync" => {
-                    (keys.settings.as_mut().unwrap().synchronous, keys.standbys) = (true, vec![name.into()]);
+                    keys.settings.as_mut().unwrap().synchronous = true;
+                    keys.record.sync =
+                        Some(Synchronous { leader: "p".into(), standbys: vec![name.into()], quorum: 0 });
                 }
                 "keyless" => clients.keys.clear(),
                 other => panic!("{other}"),
@@ -237,7 +246,7 @@ mod tests {
             Verdict::Broken(_) => "broken".into(),
             Verdict::Spared => "spared".into(),
             Verdict::Outage(_) => "outage".into(),
-            Verdict::Switchover(names) => format!("switchover {}", names.join(" ")).trim_end().into(),
+            Verdict::Switchover(names) => format!("switchover {}", names.join(" ")),
             Verdict::NotBack(name, _) => format!("awaits {name}"),
             Verdict::NoReplica { may_pass, .. } => {
                 if may_pass { "awaits a replica" } else { "refused" }.into()
@@ -257,8 +266,8 @@ mod tests {
             ("a", Stop,    "b=cut b=expected b=leaves",          "spared"),
             ("a", Restart, "a=cut b=cut b=expected",             "broken"),
             ("p", Turn,    "",                                   "spared"),
-            ("p", Restart, "",                                   "switchover"),
-            ("p", Restart, "p=keyless",                          "switchover"),
+            ("p", Restart, "",                                   "switchover a b"),
+            ("p", Restart, "p=keyless",                          "switchover a b"),
             ("p", Restart, "p=pauses",                           "paused"),
             ("p", Restart, "a=cut a=expected",                   "awaits a"),
             ("p", Restart, "b=sync",                             "switchover b"),

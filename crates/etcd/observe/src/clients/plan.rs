@@ -65,6 +65,8 @@ pub enum Request {
     Restart { required: bool },
     /// Checks that no primary steps down while all members are stopped.
     Outage { required: bool },
+    /// Checks that PostgreSQL loses no rows if etcd starts empty.
+    Rebuild,
     /// Checks that the clients work with this release of etcd.
     Upgrade { release: String },
     /// Checks that each Patroni renews its key, exactly the primary has the virtual IP, and API servers are ready.
@@ -122,7 +124,7 @@ async fn answer(call: &EtcdCall<'_>, request: Request) -> Result<Dict, TaskFailu
         Request::Drain { hosts, for_playbook } => {
             return Box::pin(turns::drain(context, call.scope, &hosts, for_playbook)).await;
         }
-        Request::Undrain { hosts } => return Box::pin(turns::undrain(context, &hosts)).await,
+        Request::Undrain { hosts } => return Box::pin(turns::undrain(context, call.scope, &hosts)).await,
         Request::Auth { hosts } => return auth::prepare(&mut open().await?, hosts).await,
         Request::AuthSwitch { hosts } => return auth::switch(&mut open().await?, hosts).await,
         Request::AuthState => {
@@ -142,6 +144,7 @@ async fn answer(call: &EtcdCall<'_>, request: Request) -> Result<Dict, TaskFailu
         Request::Move => review::move_urls(&mut open().await?).await?,
         Request::Restart { required } => restart(&mut open().await?, context, required).await?,
         Request::Outage { required } => outage(&mut open().await?, context, required).await?,
+        Request::Rebuild => review::other_data(&mut open().await?, None).await?,
         Request::Upgrade { release } => upgrade(&mut open().await?, context, &release).await?,
         Request::Verify { applied, by_hand, timeout, required } => {
             let check = Check { applied, by_hand, required, timeout, ..Check::default() };

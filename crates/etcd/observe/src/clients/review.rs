@@ -1,7 +1,7 @@
 //! Checks what a plan means for the clients, before its first step: refuses it, or adds notes.
 
 use super::plan::refused;
-use super::{apps, connections, inspect, script};
+use super::{allows_lost_rows, apps, connections, inspect, script};
 use crate::context::cluster::{EtcdContext, value};
 use crate::patroni::keys;
 use crate::patroni::saved::Saved;
@@ -10,7 +10,7 @@ use quorate_cluster::{MemberCondition, Observation, Scheme, SeenMember};
 use quorate_planner::clients::apps::App;
 use quorate_planner::clients::connections::Socket;
 use quorate_planner::clients::endpoints::{Known, pair};
-use quorate_planner::clients::{Clients, Owner, departure};
+use quorate_planner::clients::{Clients, Owner, departure, operations};
 use quorate_planner::risk::BROKEN_CLIENTS;
 use quorate_planner::{Plan, Removal, Step};
 use quorate_run::task::TaskFailure;
@@ -20,10 +20,9 @@ pub async fn review(
     plan: &mut Plan,
     saved: Option<&Saved>,
 ) -> Result<(), TaskFailure> {
-    if let Some(saved) = saved
-        && plan.steps.iter().any(|it| matches!(it, Step::PutInPlace(_)))
-    {
-        plan.notes.extend(restore(session, saved).await);
+    let restores = plan.steps.iter().any(|it| matches!(it, Step::PutInPlace(_)));
+    if restores || plan.steps.iter().any(|it| matches!(it, Step::ForceNew { .. })) {
+        plan.notes.extend(other_data(session, saved.filter(|_| restores)).await?);
     }
     let leaving = plan.steps.iter().filter_map(|step| match step {
         Step::RemoveMember { id, why: Removal::Requested | Removal::NotInInventory { .. }, .. }
@@ -164,18 +163,27 @@ impl<'a> Review<'a> {
     }
 }
 
-/// Records which PostgreSQL clusters take writes, and returns where the snapshot differs from them.
-async fn restore(session: &mut EtcdSession<'_>, saved: &Saved) -> Vec<String> {
+/// Checks that PostgreSQL loses no rows if etcd gets other data. For a restore, records which clusters take writes, and
+/// returns where the snapshot differs from them.
+pub(super) async fn other_data(
+    session: &mut EtcdSession<'_>,
+    saved: Option<&Saved>,
+) -> Result<Vec<String>, TaskFailure> {
     let (context, etcd) = (EtcdContext::of(session.call), session.cluster.name());
     let inspected = inspect(&context, etcd, &[], script::TIMEOUT).await;
     if inspected.instances.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     let seen = session.reach.observe().await;
     let clients = inspected.with_keys(&session.reach, &seen).await;
+    if !allows_lost_rows(session.call.scope) {
+        operations::check_forgetting(&clients).map_err(|refusal| refused(refusal.to_string()))?;
+    }
+
+    let Some(saved) = saved else { return Ok(Vec::new()) };
     let mut notes = Vec::new();
     for patronis in clients.clusters() {
-        if inspected.takes_writes(&context, &patronis).await {
+        if patronis.iter().any(|patroni| patroni.may_take_writes()) {
             context.memory.expect_writes(etcd, &patronis[0].prefix);
         }
         let differences = saved.differences(&inspected.instances_of(&patronis)).join(", ");
@@ -187,5 +195,5 @@ async fn restore(session: &mut EtcdSession<'_>, saved: &Saved) -> Vec<String> {
             "PostgreSQL cluster {scope} keeps its present settings; the snapshot differs in {differences}"
         ));
     }
-    notes
+    Ok(notes)
 }

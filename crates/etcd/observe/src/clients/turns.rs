@@ -3,12 +3,12 @@
 //! Not here: the steps of a turn (`roles/etcd_reboot`), and the rules (`quorate_planner::Upkeep`, `clients::operations`).
 
 use super::plan::{list, refused};
-use super::{Inspected, all_client_hosts, clusters, group, inspect, script, voter};
+use super::{Inspected, all_client_hosts, allows_lost_rows, clusters, group, inspect, script};
 use crate::context::cluster::{Cluster, EtcdContext, flag, inventories};
 use crate::facts::{self, Patience};
-use crate::patroni::keys;
 use crate::reach::ClusterConnections;
 use crate::round::Round;
+use crate::session::PAUSE;
 use crate::{advice, inventory, lock};
 use quorate_host::Runtime;
 use quorate_host::drain::{self, Drain};
@@ -18,6 +18,7 @@ use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict};
 use quorate_vars::TaskScope;
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 /// An etcd cluster that has a member or a client on one of the hosts.
 struct Concerned {
@@ -32,12 +33,7 @@ struct Concerned {
 }
 
 impl Concerned {
-    /// `cannot` gives the refusal for a reason.
-    async fn all(
-        context: &EtcdContext,
-        hosts: &[String],
-        cannot: &(dyn Fn(String) -> TaskFailure + Sync),
-    ) -> Result<Vec<Self>, TaskFailure> {
+    async fn all(context: &EtcdContext, hosts: &[String]) -> Vec<Self> {
         let mut all = Vec::new();
         for cluster in clusters(context) {
             let own = crate::drain::hosts_of(context, &cluster);
@@ -47,19 +43,20 @@ impl Concerned {
             let members: Vec<String> = cluster.spec.members.iter().map(|it| it.host.clone()).collect();
             let mut reach = ClusterConnections::new(context, &cluster, None);
             let (facts, seen) = facts::collect(context, &cluster, &mut reach, Patience::OPERATION).await;
-            let inspected = inspect(context, cluster.name(), &members, script::TIMEOUT).await;
-            let mut clients = inspected.with_keys(&reach, &seen).await;
-            if let Some(client) = voter(&reach, &seen).await {
-                for (prefix, known) in &mut clients.keys {
-                    let now = keys::caught_up(&client, prefix, std::time::Duration::ZERO).await;
-                    *known = now.map_err(|error| cannot(error.to_string()))?;
+            let began = Instant::now();
+            let (inspected, clients) = loop {
+                let inspected = inspect(context, cluster.name(), &members, script::TIMEOUT).await;
+                let clients = inspected.with_keys(&reach, &seen).await;
+                if began.elapsed() >= operations::successor_delay(&clients) || context.run.is_interrupted() {
+                    break (inspected, clients);
                 }
-            }
+                tokio::time::sleep(PAUSE * 3).await;
+            };
             let leader = seen.members.iter().find(|it| it.id.is_some() && it.id == seen.leader);
             let leader = leader.and_then(|it| it.host.clone());
             all.push(Self { cluster, hosts: own, facts, inspected, clients, leader });
         }
-        Ok(all)
+        all
     }
 
     /// Those of these hosts that the inventory has as its members.
@@ -185,7 +182,7 @@ pub(super) async fn drain(
         )));
     };
     let cannot = |why: String| refused(format!("cannot drain {host}: {why}"));
-    let all = Concerned::all(context, hosts, &cannot).await?;
+    let all = Concerned::all(context, hosts).await;
     leave_out_other_clients(context, &mut hosts.to_vec(), &all).map_err(cannot)?;
     if context.memory.drains.records(host).is_none() {
         return Err(cannot(operations::Refusal::Unreachable(host.clone()).to_string()));
@@ -198,11 +195,19 @@ pub(super) async fn drain(
 }
 
 /// `request: undrain`. It needs no quorum, since that may be why the hosts are wanted back.
-pub(super) async fn undrain(context: &EtcdContext, hosts: &[String]) -> Result<Dict, TaskFailure> {
+pub(super) async fn undrain(
+    context: &EtcdContext,
+    scope: &TaskScope,
+    hosts: &[String],
+) -> Result<Dict, TaskFailure> {
     let cannot = |why: String| refused(format!("cannot bring {} back: {why}", hosts.join(", ")));
-    let all = Concerned::all(context, hosts, &cannot).await?;
+    let all = Concerned::all(context, hosts).await;
     if let Some(silent) = hosts.iter().find(|host| context.memory.drains.records(host).is_none()) {
         return Err(cannot(operations::Refusal::Unreachable(silent.clone()).to_string()));
+    }
+    for concerned in all.iter().filter(|_| !allows_lost_rows(scope)) {
+        let checked = hosts.iter().try_for_each(|host| operations::check_start(&concerned.clients, host));
+        checked.map_err(|refusal| cannot(refusal.to_string()))?;
     }
     if let Some(forecast) = context.run.forecast.get() {
         for host in hosts {
@@ -223,7 +228,7 @@ pub(super) async fn reboot(
     let text = playbook
         .map(|file| std::fs::read_to_string(file).map_err(|error| cannot(format!("{file}: {error}"))));
     let text = text.transpose()?.unwrap_or_default();
-    let all = Concerned::all(context, &hosts, &cannot).await?;
+    let all = Concerned::all(context, &hosts).await;
 
     let ids = all.iter().map(|it| it.facts.cluster.id.map_or_default(|id| id.to_string()));
     let always = flag(scope, "etcd_reboot_always").to_string();

@@ -128,7 +128,7 @@ pub(super) async fn verify(session: &mut EtcdSession<'_>, check: &Check) -> Resu
 
 /// The advice for a replica that may have been away for longer than its primary keeps WAL.
 fn new_copy(context: &EtcdContext, clients: &Clients, fault: &Fault) -> Option<String> {
-    let is_behind = |it: &&Patroni| fault.is_about(it) && !it.primary && !it.replicates;
+    let is_behind = |it: &&Patroni| fault.is_about(it) && !it.primary && !clients.streams(it);
     let replica =
         clients.patronis.iter().find(is_behind).filter(|_| matches!(fault, Fault::Postgres { .. }))?;
     Some(format!(
@@ -196,7 +196,7 @@ async fn settle(
         );
         for patronis in clients.clusters() {
             if context.memory.expects_writes(session.cluster.name(), &patronis[0].prefix)
-                && !inspected.takes_writes(context, &patronis).await
+                && !patronis.iter().any(|patroni| patroni.may_take_writes())
             {
                 found.push(Fault::ReadOnly(patronis[0].scope().to_owned()));
             }

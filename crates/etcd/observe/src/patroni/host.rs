@@ -82,12 +82,8 @@ pub struct Instance {
     pub dynamic: Option<Dict>,
     /// The system identifier of its data.
     pub identifier: Option<String>,
-    /// PostgreSQL's data directory.
-    data: String,
     /// The path of `pg_hba.conf`, if it has a data directory.
     pub hba_file: Option<String>,
-    /// The name and the password of PostgreSQL's superuser.
-    superuser: (String, Zeroizing<String>),
     /// The configuration of its vip-manager.
     pub vip_text: Zeroizing<String>,
     /// Quorate has changed lines in that.
@@ -309,16 +305,6 @@ impl Instance {
         Ok(())
     }
 
-    /// Whether PostgreSQL would take a write. If its superuser cannot log in, whether it runs as a primary.
-    pub(crate) async fn takes_writes(&self, context: &EtcdContext) -> bool {
-        let (user, password) = &self.superuser;
-        let args = [self.data.as_str(), user];
-        self.primary
-            && !script::run(context, &self.host, include_str!("writes.sh"), &args, password)
-                .await
-                .is_ok_and(|it| it == "f")
-    }
-
     /// The same Patroni as it is now. One that was found only by its process has failed if that has ended.
     pub async fn again(&self, context: &EtcdContext) -> Result<Self, TaskFailure> {
         if self.state == UnitState::Unreachable {
@@ -347,7 +333,6 @@ impl Instance {
         let (service, postgres) = (&found.service.clone().unwrap_or_default(), &found.postgres);
         let (api, section) = config.section()?;
         let etcd = |name| config.of_etcd(section, name);
-        let superuser = |name| config.text(&format!("postgresql.authentication.superuser.{name}"));
         // a file of the v2 API counts in any case, since it makes an upgrade unsafe
         let scope = config.text("scope").or_else(|| (api == Api::V2).then(String::new))?;
         let group = config.text("citus.group").unwrap_or_default();
@@ -401,9 +386,11 @@ impl Instance {
             primary: postgres.is_primary,
             is_frozen: found.is_frozen,
             has_watchdog: found.has_watchdog,
-            replicates: postgres.replicates,
-            is_empty: postgres.data.starts_with('/') && postgres.identifier.is_none(),
-            receivers: postgres.receivers.clone(),
+            database: postgres.database.clone(),
+            endpoint: advertised(config)
+                .into_iter()
+                .find_map(|(setting, address)| setting.starts_with("postgresql").then_some(address))
+                .unwrap_or_default(),
             settings: dynamic.as_ref().and_then(keys::settings),
             ..Patroni::default()
         };
@@ -441,12 +428,7 @@ impl Instance {
             command: found.patronictl.as_ref().map(|_| format!("{as_user} {program}{file}")),
             hba_file: folder.starts_with('/').then(|| format!("{folder}/pg_hba.conf")),
             dynamic: dynamic.filter(|it| !it.is_empty()),
-            identifier: postgres.identifier.map(|it| it.to_string()),
-            data: postgres.data.clone(),
-            superuser: (
-                superuser("username").unwrap_or_else(|| "postgres".into()),
-                Zeroizing::new(superuser("password").unwrap_or_default()),
-            ),
+            identifier: postgres.database.identifier.map(|it| it.to_string()),
             vip_text: Zeroizing::default(),
             is_vip_edited: false,
             vip_started: None,

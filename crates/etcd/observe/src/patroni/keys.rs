@@ -16,6 +16,7 @@ use quorate_planner::clients::{
 };
 use quorate_planner::known::KNOWN;
 use quorate_planner::{Reason, Release};
+use quorate_postgres::Synchronous;
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, from_json_str, to_json};
 use std::time::{Duration, Instant, SystemTime};
@@ -168,26 +169,52 @@ impl<'a> Store<'a> {
     }
 }
 
-/// Pauses or resumes a cluster. Without settings in etcd, Patroni has nothing to read a pause from.
+/// Pauses or resumes a cluster.
 pub async fn set_pause(client: &MemberClient, prefix: &str, pause: bool) -> Result<(), EtcdError> {
+    let change = |settings: &mut Dict| {
+        if !pause {
+            settings.retain(|name, _| !matches!(name.as_str(), Some("pause" | MARK)));
+        } else if !is_paused(settings) {
+            settings.insert("pause", true);
+            settings.insert(MARK, "quorate");
+        }
+    };
+    edit_settings(client, prefix, false, change).await.map(drop)
+}
+
+/// Changes the settings of a cluster in one write, unless that is only a `check`. Returns whether they differ. Without
+/// settings in etcd, Patroni would take the change for all of them, so nothing is written.
+pub async fn edit_settings(
+    client: &MemberClient,
+    prefix: &str,
+    check: bool,
+    change: impl FnOnce(&mut Dict),
+) -> Result<bool, EtcdError> {
     let name = &format!("{prefix}config");
-    let Some(key) = client.get(name.as_bytes(), Linearizable).await? else { return Ok(()) };
-    let mut settings = object(&key);
-    if settings.is_empty() || pause && is_paused(&settings) {
-        return Ok(());
-    }
-    settings.retain(|name, _| !matches!(name.as_str(), Some("pause" | MARK)));
-    if pause {
-        settings.insert("pause", true);
-        settings.insert(MARK, "quorate");
+    let Some(key) = client.get(name.as_bytes(), Linearizable).await? else { return Ok(false) };
+    let present = object(&key);
+    let mut settings = present.clone();
+    change(&mut settings);
+    if present.is_empty() || settings == present {
+        return Ok(false);
     }
     let is_unchanged = Compare::mod_revision(name.as_str(), CompareOp::Equal, key.mod_revision);
     let put = TxnOp::put(name.as_str(), to_json(&Value::dict(settings)), None);
-    if client.txn(Txn::new().when([is_unchanged]).and_then([put])).await?.succeeded {
-        Ok(())
+    if check || client.txn(Txn::new().when([is_unchanged]).and_then([put])).await?.succeeded {
+        Ok(true)
     } else {
         Err(EtcdError::Local(format!("another client changes {name} at the same time")))
     }
+}
+
+/// Writes the key `sync` as Patroni would, unless the cluster has one or has a leader. Returns whether it has.
+pub async fn create_sync(client: &MemberClient, prefix: &str, sync: &Synchronous) -> Result<bool, EtcdError> {
+    let standbys = Some(sync.standbys.join(",")).filter(|names| !names.is_empty());
+    let value = serde_json::json!({"leader": sync.leader, "sync_standby": standbys}).to_string();
+    let are_absent =
+        ["sync", "leader"].map(|name| Compare::version(format!("{prefix}{name}"), CompareOp::Equal, 0));
+    let put = TxnOp::put(format!("{prefix}sync"), value, None);
+    Ok(client.txn(Txn::new().when(are_absent).and_then([put])).await?.succeeded)
 }
 
 /// The Patronis that have a key with a lease, in any namespace. In a large store, only the usual ones are searched.
@@ -228,28 +255,6 @@ fn api_address(data: &Dict) -> String {
     url.map_or_default(|it| pair(&printable(it)))
 }
 
-/// Reads the keys until a replica can take over, for at most `patience` more than Patroni needs to write them. Each key
-/// is written at another moment, so the leader's keeps the position that it had first.
-pub async fn caught_up(
-    client: &MemberClient,
-    prefix: &str,
-    patience: Duration,
-) -> Result<ClusterKeys, EtcdError> {
-    let (began, mut keys) = (Instant::now(), read(client, prefix).await?);
-    let position = keys.position();
-    while keys.obstacle(None).is_none()
-        && keys.obstacle(position).is_some()
-        && began.elapsed() < 2 * keys.loop_wait() + patience
-    {
-        tokio::time::sleep(PAUSE).await;
-        keys = read(client, prefix).await?;
-    }
-    if let Some(key) = keys.leader.as_ref().and_then(|it| keys.members.get_mut(&it.name)) {
-        key.position = position;
-    }
-    Ok(keys)
-}
-
 /// The endpoints of a cluster: those of the inventory, and those of its member list.
 pub fn known(spec: &ClusterSpec, seen: Option<&Observation>) -> Known {
     let listed = seen.iter().flat_map(|seen| &seen.members);
@@ -280,19 +285,39 @@ pub async fn read(client: &MemberClient, prefix: &str) -> Result<ClusterKeys, Et
         } else if path == "config" {
             keys.settings = settings(&object(&key));
         } else if path == "sync" {
-            let names = object(&key).get("sync_standby").and_then(Value::as_str).map(str::to_lowercase);
-            keys.standbys =
-                names.iter().flat_map(|it| it.split(',')).map(|it| it.trim().to_owned()).collect();
+            keys.record.sync = sync(&object(&key));
+        } else if path == "initialize" {
+            keys.record.identifier = String::from_utf8_lossy(&key.value).parse().ok();
+        } else if path == "status" {
+            keys.record.position = object(&key).get("optime").and_then(count);
         } else if path == "history" {
-            keys.promotions = promotions(&key.value);
+            let rows: Vec<Vec<serde_json::Value>> = serde_json::from_slice(&key.value).unwrap_or_default();
+            let ended = rows.last().and_then(|row| u32::try_from(row.first()?.as_u64()?).ok());
+            keys.record.timeline = ended.map(|timeline| timeline.saturating_add(1));
+            keys.promotions = promotions(&rows);
         }
     }
     Ok(keys)
 }
 
+/// The key `sync`; `None` if it names no primary, since Patroni then ignores it.
+fn sync(key: &Dict) -> Option<Synchronous> {
+    let text = |name| key.get(name).and_then(Value::as_str).map_or_default(printable);
+    let standbys = text("sync_standby");
+    Some(Synchronous {
+        leader: Some(text("leader")).filter(|name| !name.is_empty())?,
+        standbys: standbys
+            .split(',')
+            .map(str::trim)
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
+            .collect(),
+        quorum: key.get("quorum").and_then(count).map_or(0, |quorum| quorum.try_into().unwrap_or(u32::MAX)),
+    })
+}
+
 /// Each row of the key `history` has the timeline, its end, the reason, the time and the new primary.
-fn promotions(history: &[u8]) -> Vec<(Duration, String)> {
-    let rows: Vec<Vec<serde_json::Value>> = serde_json::from_slice(history).unwrap_or_default();
+fn promotions(rows: &[Vec<serde_json::Value>]) -> Vec<(Duration, String)> {
     let one = |row: &Vec<serde_json::Value>| {
         let age = jiff::Timestamp::now().duration_since(row.get(3)?.as_str()?.parse().ok()?);
         let name = row.get(4).and_then(serde_json::Value::as_str).unwrap_or("another instance");

@@ -63,7 +63,9 @@ fn compare(path: &str, then: &Dict, now: &Dict, found: &mut Vec<String>) {
         None => Some("not set".to_owned()),
         Some(value) => (value.as_str().is_none() && value.as_list().is_none()).then(|| to_json(value)),
     };
-    for name in names.into_iter().filter(|it| *it != MARK && then.get(it) != now.get(it)) {
+    for name in
+        names.into_iter().filter(|it| ![MARK, super::wal::MARK].contains(it) && then.get(it) != now.get(it))
+    {
         let (path, values) = (printable(&format!("{path}{name}")), [then.get(name), now.get(name)]);
         match (values.map(|it| it?.as_dict()), values.map(shown)) {
             ([None, None], [Some(then), Some(now)]) => found.push(format!("{path} ({then}, now {now})")),

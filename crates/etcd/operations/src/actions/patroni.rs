@@ -13,7 +13,9 @@
 
 mod access;
 mod adopted;
+mod away;
 mod change;
+mod copy;
 mod dynamic;
 mod edits;
 mod etcd3;
@@ -28,6 +30,7 @@ mod restored;
 mod roll;
 pub(crate) mod rollback;
 mod stages;
+mod start;
 mod verify;
 
 pub(crate) use request::Request;
@@ -35,15 +38,14 @@ pub(crate) use request::Request;
 use crate::inputs::require;
 use futures::future::join_all;
 use quorate_guard::Guard;
-use quorate_observe::context::cluster::{EtcdContext, flag, text, value};
+use quorate_observe::context::cluster::{EtcdContext, text, value};
 use quorate_observe::patroni::host::{self, Instance, Survey};
-use quorate_observe::patroni::keys::{self, Store};
-use quorate_observe::patroni::switchover;
+use quorate_observe::patroni::keys::Store;
 use quorate_observe::session::{EtcdSession, PAUSE, message};
 use quorate_observe::{EtcdCall, clients, drain};
 use quorate_planner::clients::endpoints::pair;
 use quorate_planner::clients::progress::{Progress, Verdict, needs_pause, next_restart};
-use quorate_planner::clients::{Api, ClusterKeys, Seen, UnitState, auth, operations};
+use quorate_planner::clients::{Api, Clients, ClusterKeys, Seen, UnitState, auth, operations};
 use quorate_planner::command::{REFRESH, STATUS};
 use quorate_planner::known::PatroniFault;
 use quorate_planner::risk::BROKEN_CLIENTS;
@@ -77,6 +79,9 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
         Request::Verified { hosts, on, timeout, required } => {
             Box::pin(verify::verified(call, hosts.clone(), on, Duration::from_secs(*timeout), *required))
                 .await
+        }
+        Request::Copied { timeout } => {
+            Box::pin(copy::copied(call, guard, Duration::from_secs(*timeout))).await
         }
         Request::Explained { unit } => {
             let errors = verify::last_errors(&EtcdContext::of(call), call.host, unit).await;
@@ -278,7 +283,9 @@ impl Work<'_> {
                 }
                 Request::Resumed { .. } => self.end_pause(instances).await,
                 Request::LoggedIn { .. } => Box::pin(self.log_in(instances)).await,
-                Request::Replica { .. } => self.hand_over(instances).await,
+                Request::Replica { .. } => Box::pin(self.hand_over(instances)).await,
+                Request::Leaving { .. } => Box::pin(self.leave(instances)).await,
+                Request::Returned { .. } => Box::pin(self.end_absence(instances)).await,
                 Request::Etcd3 { .. } => Box::pin(self.move_to_etcd3(instances)).await,
                 _ => Box::pin(self.follow(instances)).await,
             };
@@ -348,7 +355,10 @@ impl Work<'_> {
             return Ok(());
         }
         let (instances, history) = (instances.as_slice(), self.store.history().await?);
-        let keys = self.store.read(&instances[0].prefix).await?;
+        let mut clients = self.clients(instances).await?;
+        self.record_rows(&clients).await?;
+        self.release_wal(&clients).await?;
+        let keys = clients.keys.remove(&instances[0].prefix).unwrap_or_default();
         let outdated: Vec<_> = instances.iter().map(|it| self.outdated(it, &history, &keys)).collect();
 
         // the roles verify their own changes
@@ -408,44 +418,14 @@ impl Work<'_> {
         self.follow(instances).await
     }
 
-    /// `state: replica`. Patroni chooses the new primary.
-    async fn hand_over(&mut self, instances: &[Instance]) -> Result<(), TaskFailure> {
-        let keys = self.store.read(&instances[0].prefix).await?;
-        let leader = keys.leader.as_ref().filter(|_| keys.members.len() > 1);
-        let is_primary =
-            |it: &&Instance| *it.host == **self.call.host && leader.is_some_and(|key| key.name == it.name);
-        let Some(primary) = instances.iter().find(is_primary) else { return Ok(()) };
-        let timeout = self.timeout;
-        let keys = self
-            .store
-            .retry(|client| async move { keys::caught_up(&client, &primary.prefix, timeout).await })
-            .await?;
-        if let Some(why) = keys.obstacle(keys.position()) {
-            let scope = primary.scope().to_owned();
-            if !self.store.session.cluster.policy.allow_outage && !flag(self.call.scope, "etcd_allow_outage")
-            {
-                return Err(TaskFailure::action(operations::Refusal::NoReplica { scope, why }.to_string()));
-            }
-            self.warnings.push(format!("the primary of {scope} stays on {}: {why}", primary.host));
-            return Ok(());
-        }
-        self.changes.push(format!("switch the primary of {} away from {}", primary.scope(), primary.host));
-        self.announce(primary, &format!("switchover from {}", primary.host));
-        if self.call.check {
-            return Ok(());
-        }
-        let why = switchover::request(&self.context, primary, None).await;
-        let began = Instant::now();
-        while self.store.read(&primary.prefix).await?.leader.is_none_or(|it| it.name == primary.name) {
-            if self.is_over(began, self.timeout) {
-                return Err(TaskFailure::action(format!(
-                    "no replica has taken over from {}: {why}. Fix the cause that `patronictl list` shows there",
-                    primary.host
-                )));
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
-        Ok(())
+    /// These instances with their present keys.
+    async fn clients(&mut self, instances: &[Instance]) -> Result<Clients, TaskFailure> {
+        let prefix = &instances[0].prefix;
+        Ok(Clients {
+            patronis: instances.iter().map(|instance| instance.facts.clone()).collect(),
+            keys: [(prefix.clone(), self.store.read(prefix).await?)].into(),
+            ..Clients::default()
+        })
     }
 
     /// Fails if a running Patroni knows only members that leave: a restart would not help.

@@ -118,7 +118,11 @@ impl Fault {
             Severity::Broken => Kind::Down,
             _ if matches!(
                 self,
-                Self::Idle(_) | Self::Stray { .. } | Self::HoldsCommits(_) | Self::UnseenWithoutPrimary(_)
+                Self::Idle(_)
+                    | Self::Stray { .. }
+                    | Self::HoldsCommits(_)
+                    | Self::CommitsWait { .. }
+                    | Self::UnseenWithoutPrimary(_)
             ) =>
             {
                 Kind::Down

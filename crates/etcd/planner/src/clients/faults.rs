@@ -4,6 +4,7 @@ use crate::remedies::{self, OF_CLIENTS};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use quorate_postgres::{Cluster, MissingRows, Objection, Writes};
 use quorate_value::quote::shell;
 
 use super::apps::Leaky;
@@ -52,6 +53,18 @@ fn which_primary(former: Option<&(String, String)>) -> String {
     }
 }
 
+fn missing_rows(MissingRows { unseen, best, known_loss }: &MissingRows) -> String {
+    let loss = match known_loss {
+        0 => "any that were confirmed without it".to_owned(),
+        bytes => format!("those in at least {} of WAL", crate::size(*bytes)),
+    };
+    format!(
+        "its newest rows may be only on {}, whose data was not seen. Bring that instance back. A failover to {best} would lose \
+         {loss}; to accept that, run Patroni there, and `patronictl failover`",
+        unseen.join(" or ")
+    )
+}
+
 /// Something about the clients that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 #[expect(missing_docs, reason = "the message documents each variant")]
@@ -69,6 +82,23 @@ pub enum Fault {
         #[serde(default)]
         has_failed: bool,
     },
+    #[error("Patroni is not running on {host}. Do not start it yet: {why}")]
+    StartsLater { host: String, why: Objection },
+    #[error("PostgreSQL cluster {cluster} has no primary, and {}", missing_rows(.rows))]
+    RowsAway { cluster: String, rows: MissingRows },
+    #[error(
+        "PostgreSQL on {host} cannot follow the primary, and gets no rows: it has {} of WAL that a failover has left behind. \
+         Save any rows that you need from it, then copy the primary's data: `quorate patronictl reinit {} {}`",
+        crate::size(*.bytes), shell(.cluster), shell(.name)
+    )]
+    Diverged { host: String, cluster: String, name: String, bytes: u64 },
+    #[error(
+        "commits on {host} wait, since {}", match .replicas.as_slice() {
+            [] => "its synchronous replica is not connected. A working Patroni ends that in its next cycle".to_owned(),
+            all => format!("the synchronous replica on {} does not confirm them: check its disk and its network", all.join(", ")),
+        }
+    )]
+    CommitsWait { host: String, replicas: Vec<String> },
     #[error("{unit} on {host} will not start after a reboot, since its unit is disabled")]
     Disabled { host: String, unit: String },
     #[error("{host} {drain}")]
@@ -248,6 +278,8 @@ impl Fault {
             Self::TwoPrimaries { .. }
             | Self::TwoHolders { .. }
             | Self::Stopped { .. }
+            | Self::StartsLater { .. }
+            | Self::RowsAway { .. }
             | Self::Ends { .. }
             | Self::SameName { .. }
             | Self::Unreachable(_)
@@ -272,6 +304,8 @@ impl Fault {
             | Self::Disabled { .. }
             | Self::Drained { .. }
             | Self::HoldsCommits(_)
+            | Self::CommitsWait { .. }
+            | Self::Diverged { .. }
             | Self::OtherName { .. }
             | Self::Certificate { .. }
             | Self::AppCertificate { .. }
@@ -320,6 +354,8 @@ impl Fault {
                 *host == patroni.host && patroni.unit.as_ref().is_none_or(|own| own == unit)
             }
             Self::Ends { host, .. }
+            | Self::StartsLater { host, .. }
+            | Self::Diverged { host, .. }
             | Self::SameName { host, .. }
             | Self::LostEtcd { host, .. }
             | Self::Blocked { host, .. }
@@ -328,7 +364,9 @@ impl Fault {
             | Self::Stray { host, .. }
             | Self::NotPromoted(host)
             | Self::Idle(host) => *host == patroni.host,
-            Self::NoPrimary(scope) | Self::ReadOnly(scope) => scope == patroni.scope(),
+            Self::NoPrimary(scope) | Self::ReadOnly(scope) | Self::RowsAway { cluster: scope, .. } => {
+                scope == patroni.scope()
+            }
             Self::Astray(astray) => astray.program == patroni.program().to_string(),
             _ => false,
         }
@@ -379,6 +417,7 @@ impl Fault {
                 | Self::Waits { .. }
                 | Self::Ends { .. }
                 | Self::NotPromoted(_)
+                | Self::RowsAway { .. }
                 | Self::NoPrimary(_)
                 | Self::ReadOnly(_)
                 | Self::Astray(_)
@@ -399,10 +438,18 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     let mut faults: Vec<Fault> = clients.unknown.iter().map(Unknown::fault).collect();
     let drained = clients.drained.iter().filter(|(_, it)| !it.has_member);
     faults.extend(drained.map(|(host, it)| Fault::Drained { host: host.clone(), drain: it.drain.clone() }));
-    for patronis in clients.clusters() {
+    for mut patronis in clients.clusters() {
+        let postgres = clients.postgres(&patronis[0].prefix);
+        if postgres.leader().is_none() {
+            // The first advice is followed first.
+            let complete = postgres.complete();
+            patronis.sort_by_key(|patroni| {
+                complete.iter().position(|instance| instance.name == patroni.name).unwrap_or(usize::MAX)
+            });
+        }
         faults.extend(disabled(&patronis));
         faults.extend(super::rivals::faults(clients, &patronis));
-        faults.extend(of_cluster(clients, &patronis).into_iter().flatten());
+        faults.extend(of_cluster(clients, &postgres, &patronis).into_iter().flatten());
         faults.extend(unapplied(clients, wanted, &patronis).into_iter().flatten());
         for (name, key) in clients.keys.get(&patronis[0].prefix).into_iter().flat_map(|keys| &keys.members) {
             // A Patroni that has got another name leaves the key of its former one.
@@ -414,7 +461,9 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
             faults.extend(is_unseen.then(|| Fault::Unseen { name: name.clone(), state: key.state.clone() }));
         }
         for patroni in patronis {
-            faults.extend(of_patroni(clients, patroni).into_iter().chain(of_vip_manager(clients, patroni)));
+            faults.extend(
+                of_patroni(clients, &postgres, patroni).into_iter().chain(of_vip_manager(clients, patroni)),
+            );
             let expiring = patroni.certificates.iter().filter(|(_, days)| *days < CERTIFICATE_DAYS).cloned();
             faults.extend(expiring.map(|(path, days)| Fault::Certificate {
                 host: patroni.host.clone(),
@@ -453,13 +502,16 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
     faults.retain(|fault| !matches!(fault, Fault::Address { host, .. } if holders.contains(host)));
 
     faults.sort_by_key(|fault| {
-        let is_cause = matches!(fault, Fault::Blocked { .. } | Fault::Waits { .. } | Fault::Ends { .. });
+        let is_cause = matches!(
+            fault,
+            Fault::Blocked { .. } | Fault::Waits { .. } | Fault::Ends { .. } | Fault::RowsAway { .. }
+        );
         (fault.severity(), !fault.splits_writes(), !is_cause)
     });
     faults
 }
 
-fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
+fn of_cluster(clients: &Clients, postgres: &Cluster, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
     let (first, scope) = (patronis[0], || patronis[0].scope().to_owned());
     let v2 = patronis.iter().filter(|it| it.api == Api::V2).count();
     let has_moved = patronis.iter().any(|it| it.api == Api::V3 && it.state != UnitState::Unreachable);
@@ -473,7 +525,7 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
             && !it.primary
             && it.settings.is_some_and(|it| it.standby.is_none())
     };
-    let is_fed_by_other = patronis.iter().all(|it| it.replicates);
+    let is_fed_by_other = patronis.iter().all(|it| clients.streams(it));
     let lacks_primary = keys.is_some_and(|keys| keys.leader.is_none())
         || v2 > 0 && patronis.iter().all(is_replica) && !is_fed_by_other;
     let keyless = clients.keyless(patronis);
@@ -486,15 +538,15 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
             // the move needs Patronis that work
             (_, false) => patronis.iter().all(|it| !it.is_stuck()).then(|| Fault::OldApi(scope())),
         },
-        lacks_primary.then(|| {
-            if pause == Some(PauseOwner::Operator) {
-                Fault::PausedWithoutPrimary(scope())
-            } else {
-                Fault::NoPrimary(scope())
-            }
+        lacks_primary.then(|| match postgres.missing_rows() {
+            _ if pause == Some(PauseOwner::Operator) => Fault::PausedWithoutPrimary(scope()),
+            Some(rows) => Fault::RowsAway { cluster: scope(), rows },
+            None => Fault::NoPrimary(scope()),
         }),
         (is_alone && !keyless.is_empty()).then(|| Fault::Keyless { cluster: scope(), hosts: keyless }),
-        keys.is_some_and(ClusterKeys::holds_commits).then(|| Fault::HoldsCommits(scope())),
+        keys.is_some_and(ClusterKeys::holds_commits)
+            .then(|| Fault::HoldsCommits(scope()))
+            .or_else(|| waiting_commits(postgres)),
         pause.and_then(|owner| match owner {
             PauseOwner::Operator => Some(Fault::Paused(scope())),
             PauseOwner::Quorate if v2 == 0 => Some(Fault::LeftPaused(scope())),
@@ -507,6 +559,33 @@ fn of_cluster(clients: &Clients, patronis: &[&Patroni]) -> [Option<Fault>; 7] {
             .any(VipManager::yields_to_errors)
             .then(|| Fault::VipNeedsLeader(scope())),
     ]
+}
+
+fn waiting_commits(postgres: &Cluster) -> Option<Fault> {
+    let primary = postgres.leader().filter(|leader| leader.writes() == Some(Writes::Wait))?;
+    let senders = primary.database.seen()?.senders.iter().filter(|sender| sender.is_synchronous);
+    let replicas = senders
+        .map(|sender| postgres.instance(&sender.name).map_or(&sender.address, |replica| &replica.host));
+    Some(Fault::CommitsWait { host: primary.host.clone(), replicas: replicas.cloned().collect() })
+}
+
+/// Why no rows arrive at a replica.
+fn of_replica(postgres: &Cluster, patroni: &Patroni) -> Option<Fault> {
+    let (host, own) = (patroni.host.clone(), postgres.instance(&patroni.name)?);
+    if let Some(bytes) = postgres.divergence(own) {
+        return Some(Fault::Diverged {
+            host,
+            cluster: patroni.scope().to_owned(),
+            name: own.name.clone(),
+            bytes,
+        });
+    }
+    let why = match (postgres.streams(own), postgres.sender_to(own).and_then(|sender| sender.lag)) {
+        (Some(true), _) => return None,
+        (_, Some(bytes @ 1..)) => format!("does not replicate yet, and is {} behind", crate::size(bytes)),
+        _ => "does not replicate".to_owned(),
+    };
+    Some(Fault::Postgres { host, why })
 }
 
 /// The units that run, and would not start at a boot. If another tool has disabled all of one program, the owner has meant it.
@@ -530,7 +609,7 @@ fn disabled(patronis: &[&Patroni]) -> Vec<Fault> {
     [of_program(&own), of_program(&of_vips)].concat()
 }
 
-fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
+fn of_patroni(clients: &Clients, postgres: &Cluster, patroni: &Patroni) -> Option<Fault> {
     let host = patroni.host.clone();
     if let Some(other) = clients.namesake(patroni) {
         return Some(Fault::SameName { host, name: patroni.name.clone(), other: other.host.clone() });
@@ -539,10 +618,8 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
         return Some(Fault::Ends { host, error });
     }
     if matches!(patroni.state, UnitState::Stopped | UnitState::Failed) {
-        // Without a primary to copy from, its start may found another database. The others' faults come first.
-        let all = || clients.patronis.iter().filter(|it| it.prefix == patroni.prefix);
-        if patroni.is_empty && !all().any(|it| it.primary) && all().any(|it| !it.is_empty) {
-            return None;
+        if let Some(Err(why)) = postgres.instance(&patroni.name).map(|own| postgres.check_start(own)) {
+            return Some(Fault::StartsLater { host, why });
         }
         let unit = patroni.unit.clone().unwrap_or_else(|| "patroni".into());
         return Some(Fault::Stopped { host, unit, has_failed: patroni.state == UnitState::Failed });
@@ -569,36 +646,44 @@ fn of_patroni(clients: &Clients, patroni: &Patroni) -> Option<Fault> {
             error,
         }));
     }
+    let unasked =
+        patroni.database.view.as_ref().and_then(|view| view.as_ref().err()).map(|error| Fault::Postgres {
+            host: host.clone(),
+            why: format!("does not answer a query of its superuser ({error})"),
+        });
     let Some(keys) = clients.keys.get(&patroni.prefix).filter(|_| patroni.api == Api::V3) else {
         if patroni.is_stuck() {
             return Some(Fault::Idle(host));
         }
         let has_primary = clients.patronis.iter().any(|it| it.prefix == patroni.prefix && it.primary);
-        let is_behind = patroni.runs() && !patroni.data.is_empty() && !patroni.primary && !patroni.replicates;
-        return (has_primary && is_behind)
-            .then(|| Fault::Postgres { host, why: "does not replicate".into() });
+        let follows = has_primary && patroni.runs() && !patroni.data.is_empty() && !patroni.primary;
+        return unasked.or_else(|| of_replica(postgres, patroni).filter(|_| follows));
     };
     let lost = |host, why: &str| blocked.unwrap_or(Fault::LostEtcd { host, why: why.to_owned() });
     let streams = keys.settings.is_some_and(|it| it.standby == Some(Standby::Stream));
     let is_in_recovery = !patroni.primary && !patroni.is_idle && !patroni.data.is_empty();
+    let behind = of_replica(postgres, patroni);
     match clients.key(patroni) {
         None if !patroni.runs() => Some(Fault::Unreachable(host)),
         None => Some(lost(host, super::progress::NO_KEY)),
         Some(_) if keys.is_overdue(&patroni.name) => Some(lost(host, super::progress::NOT_RENEWED)),
+        Some(_) if matches!(behind, Some(Fault::Diverged { .. })) => behind,
         Some(key) if key.state != "running" => {
             Some(Fault::Postgres { host, why: format!("has the state `{}`", key.state) })
         }
         Some(_) if !patroni.runs() => None,
         // Its key keeps saying `running` while PostgreSQL crashes after each start. The settings are from its data directory.
         Some(_) if patroni.is_idle && patroni.settings.is_some() => Some(Fault::Idle(host)),
-        Some(_) if clients.leads(patroni) && is_in_recovery && !clients.leads_standby(patroni) => Some(Fault::NotPromoted(host)),
-        Some(_) if patroni.managed && !patroni.knows_config => Some(Fault::Outdated(host)),
-        Some(_) if keys.leader.is_some() && !clients.leads(patroni) && !patroni.replicates => {
-            Some(Fault::Postgres { host, why: "does not replicate".into() })
+        Some(_) if clients.leads(patroni) && is_in_recovery && !clients.leads_standby(patroni) => {
+            Some(Fault::NotPromoted(host))
         }
-        Some(_) if streams && clients.leads_standby(patroni) && !patroni.replicates => Some(Fault::Postgres {
+        Some(_) if unasked.is_some() => unasked,
+        Some(_) if keys.leader.is_some() && !clients.leads(patroni) && behind.is_some() => behind,
+        Some(_) if patroni.managed && !patroni.knows_config => Some(Fault::Outdated(host)),
+        Some(_) if streams && clients.leads_standby(patroni) && behind.is_some() => Some(Fault::Postgres {
             host,
-            why: "takes no writes, since its cluster has the setting standby_cluster, and does not replicate".into(),
+            why: "takes no writes, since its cluster has the setting standby_cluster, and does not replicate"
+                .into(),
         }),
         Some(_) => clients.locks_out(patroni).then_some(Fault::LockedOut { host, release }),
     }
@@ -685,10 +770,11 @@ fn of_timer(clients: &Clients, wanted: &WantedClients) -> [Option<Fault>; 2] {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{clients, keys, with_auth};
+    use super::super::fixture::{clients, keys, lose, stop, view, with_auth};
     use super::super::kubernetes::ApiState;
     use super::super::{Owner, Seen, Settings, Timer, WantedPatroni};
     use super::*;
+    use quorate_postgres::{Fork, Log};
 
     /// The worst fault after a change: its severity, the start of its message, and the end of its command.
     #[test]
@@ -725,9 +811,16 @@ mod tests {
             (|c, _| { let it = &mut c.patronis[1]; (it.name, it.api_address) = ("p".into(), "r:1".into()); assert!(!c.leads(&c.patronis[1])); }, Broken, "Patroni on r has the name `p`, as that on p has", ""),
             (|c, _| { keys(c).settings = Some(Settings { synchronous: true, is_strict: true, ..Settings::default() }); keys(c).members.get_mut("r").unwrap().no_sync = true; }, Attention, "commits in PostgreSQL cluster db wait", ""),
             (|c, _| (c.patronis[0].primary, c.patronis[0].data) = (false, "/d".into()), Broken, "PostgreSQL on p takes no writes: its Patroni has the leader key", ""),
-            (|c, _| { c.patronis.remove(1); keys(c).members.remove("r"); c.patronis[0].receivers = vec!["r".into()]; }, Omitted, "PostgreSQL cluster db has no replica to fail over to. r streams", ""),
+            (|c, _| { c.patronis.remove(1); keys(c).members.remove("r"); }, Omitted, "PostgreSQL cluster db has no replica to fail over to. r streams", ""),
             (|c, _| for it in &mut c.patronis { (it.api, it.primary, it.data, it.settings, it.vip) = (Api::V2, false, "/d".into(), Some(Settings::default()), None); }, Broken, "PostgreSQL cluster db has no primary", ""),
-            (|c, _| { for it in &mut c.patronis { (it.state, it.is_empty, it.primary, it.vip) = (UnitState::Stopped, it.primary, false, None); } }, Broken, "patroni is not running on r", "'systemctl start patroni' -i x"),
+            (|c, _| { stop(c, 0); stop(c, 1); c.keys.clear(); (c.patronis[0].data, c.patronis[0].database.identifier) = ("/d".into(), None); }, Broken, "patroni is not running on r", "'systemctl start patroni' -i x"),
+            (|c, _| { stop(c, 0); stop(c, 1); c.keys.clear(); c.patronis.reverse(); }, Broken, "patroni is not running on p", "'systemctl start patroni' -i x"),
+            (|c, _| { lose(c, 0); keys(c).record.position = Some(2148); }, Broken, "PostgreSQL cluster db has no primary, and its newest rows may be only on p, whose data was not seen. Bring that instance back. A failover to r would lose those in at least 2.0 KiB of WAL", ""),
+            (|c, _| { lose(c, 0); stop(c, 1); c.keys.clear(); }, Broken, "Patroni is not running on r. Do not start it yet: r may lack rows that are on p", ""),
+            (|c, _| view(c, 0).waiting = 1, Attention, "commits on p wait, since the synchronous replica on r does not confirm them", ""),
+            (|c, _| { view(c, 0).senders.clear(); c.patronis[0].database.log = Some(Log { timeline: 2, forks: vec![Fork { timeline: 1, end: 40 }], end: 900 }); }, Attention, "PostgreSQL on r cannot follow the primary, and gets no rows: it has 60 B of WAL", ""),
+            (|c, _| view(c, 0).senders.clear(), Attention, "PostgreSQL on r does not replicate", ""),
+            (|c, _| c.patronis[0].database.view = Some(Err("no".into())), Attention, "PostgreSQL on p does not answer a query of its superuser (no)", ""),
             (|c, _| keys(c).leader = None, Broken, "PostgreSQL cluster db has no primary", ""),
             (|c, _| c.patronis[1].vip.as_mut().unwrap().has_address = true, Broken, "both p and r have the virtual IP", "restart vip-manager' -i x"),
             (|c, _| c.patronis[0].vip.as_mut().unwrap().state = UnitState::Stopped, Broken, "vip-manager is not running on p", "start vip-manager' -i x"),
@@ -739,14 +832,14 @@ mod tests {
             (|c, w| { let auth = c.auth.as_mut().unwrap(); (auth.enabled, auth.users) = (true, Some(Vec::new())); (w.auth, w.users) = (Some(true), vec!["app".into()]); }, Unapplied, "etcd lacks users that are in etcd_users: app", "quorate sync -i x"),
             (|_, w| w.auth = Some(true), Unapplied, "authentication is off", "quorate sync -i x"),
             (|c, _| c.patronis[0].knows_config = false, Attention, "the configuration of Patroni on p has changed", "sync --clients -i x"),
-            (|c, _| c.patronis[1].replicates = false, Attention, "PostgreSQL on r does not replicate", ""),
+            (|c, _| view(c, 1).receives = false, Attention, "PostgreSQL on r does not replicate", ""),
             (|c, _| keys(c).members.get_mut("r").unwrap().state = "starting".into(), Attention, "PostgreSQL on r has the state `starting`", ""),
             (|_, w| w.replaces_ca = true, Attention, "the replacement of the CA is not finished", "renew --ca -i x"),
             (|c, _| c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: true }), Attention, "the last run", "journalctl -u b.service"),
             (|_, w| want(w, "new", "/pg/db/"), Attention, "PostgreSQL cluster db lacks a replica, since Patroni is not set up on new", "pgsql.yml -i x"),
             (|c, _| c.patronis[1].edited = vec!["pg_ttl"], Attention, "pgsql.yml has not applied the inventory's pg_ttl on r", "pgsql.yml -i x"),
             (|c, _| { c.patronis.clear(); keys(c).leader = None; unknown(c, Seen::Key("/pg/db/members/r".into())); }, Attention, "no Patroni has the key /pg/db/leader", ""),
-            (|c, _| { c.keys.clear(); let it = &mut c.patronis[1]; (it.data, it.replicates) = ("/d".into(), false); }, Attention, "PostgreSQL on r does not replicate", ""),
+            (|c, _| { c.keys.clear(); c.patronis[1].data = "/d".into(); view(c, 1).receives = false; }, Attention, "PostgreSQL on r does not replicate", ""),
             (|_, w| want(w, "new", "/pg/other/"), Omitted, "Patroni is not set up on new", "pgsql.yml -i x"),
             (|_, w| w.schedule = Some("daily".into()), Omitted, "etcd_backup_schedule is `daily`, but this controller has no", "backup --every 'daily' -i x"),
             (|c, w| { want(w, "r", "/pg/db/"); c.patronis[1].vip = None; }, Attention, "vip-manager is not set up on r", "pgsql.yml -i x"),

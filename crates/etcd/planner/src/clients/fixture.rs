@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_postgres::{Database, Log, Sender, View};
+
 use super::auth::AuthFacts;
 use super::{Clients, ClusterKeys, LeaderKey, MemberKey, Patroni, Settings, UnitState, VipManager};
 
@@ -25,6 +27,47 @@ pub(super) fn key(primary: bool) -> MemberKey {
     }
 }
 
+fn database(primary: bool) -> Database {
+    let sender =
+        Sender { name: "r".into(), address: "r".into(), streams: true, is_synchronous: true, lag: Some(0) };
+    let view =
+        View { receives: !primary, senders: Vec::from_iter(primary.then_some(sender)), ..View::default() };
+    Database {
+        identifier: Some(1),
+        is_standby: !primary,
+        log: Some(Log { timeline: 1, end: 100, ..Log::default() }),
+        view: Some(Ok(view)),
+        ..Database::default()
+    }
+}
+
+/// What the server of the Patroni at this index says.
+pub(super) fn view(clients: &mut Clients, at: usize) -> &mut View {
+    clients.patronis[at]
+        .database
+        .view
+        .as_mut()
+        .and_then(|view| view.as_mut().ok())
+        .expect("the fixture has one")
+}
+
+/// Stops the Patroni at this index with its PostgreSQL, and lets its keys expire.
+pub(super) fn stop(clients: &mut Clients, at: usize) {
+    let patroni = &mut clients.patronis[at];
+    (patroni.state, patroni.is_idle, patroni.primary, patroni.vip) = (UnitState::Stopped, true, false, None);
+    patroni.database.view = None;
+    let name = patroni.name.clone();
+    keys(clients).members.remove(&name);
+    keys(clients).leader.take_if(|leader| leader.name == name);
+}
+
+/// The same for its whole host, of which nothing is seen then.
+pub(super) fn lose(clients: &mut Clients, at: usize) {
+    stop(clients, at);
+    (clients.patronis[at].state, clients.patronis[at].database) =
+        (UnitState::Unreachable, Database::default());
+}
+
 /// The primary `p` and the replica `r`. Their hosts have the same names.
 pub(super) fn clients() -> Clients {
     let patroni = |name: &str, primary: bool| Patroni {
@@ -39,7 +82,7 @@ pub(super) fn clients() -> Clients {
         managed: true,
         knows_config: true,
         primary,
-        replicates: !primary,
+        database: database(primary),
         vip: Some(VipManager {
             starts_at_boot: true,
             unit: "vip-manager".into(),

@@ -122,8 +122,8 @@ pub struct ClusterKeys {
     pub leader: Option<LeaderKey>,
     /// The key `config`.
     pub settings: Option<Settings>,
-    /// The synchronous replicas in the key `sync`, in lower case.
-    pub standbys: Vec<String>,
+    /// What the keys say about where the rows are.
+    pub record: quorate_postgres::Record,
     /// The promotions in the key `history`, the last one last: each with its age, and the name of the new primary.
     pub promotions: Vec<(Duration, String)>,
 }
@@ -183,36 +183,6 @@ impl ClusterKeys {
     /// The leader's position in PostgreSQL's log.
     pub fn position(&self) -> Option<u64> {
         self.members.get(&self.leader.as_ref()?.name)?.position
-    }
-
-    /// Why no replica can take over from a primary at this position; `None` if one can. Without a position, only what
-    /// does not end by itself counts.
-    pub fn obstacle(&self, position: Option<u64>) -> Option<String> {
-        let settings = self.settings.unwrap_or_default();
-        let needs_standby = settings.synchronous && settings.standby.is_none();
-        let why = |(name, key): (&String, &MemberKey)| {
-            let lag = position.zip(key.position).map_or(0, |(primary, own)| primary.saturating_sub(own));
-            match () {
-                () if key.no_failover => {
-                    Some(format!("{name} has the tag nofailover, or failover_priority 0"))
-                }
-                () if key.no_sync && settings.synchronous => Some(format!("{name} has the tag nosync")),
-                () if lag > settings.max_lag => {
-                    Some(format!("{name} is {lag} bytes behind, more than maximum_lag_on_failover"))
-                }
-                () if position.is_some()
-                    && needs_standby
-                    && !self.standbys.contains(&name.to_lowercase()) =>
-                {
-                    Some(format!("{name} is not a synchronous replica"))
-                }
-                () => None,
-            }
-        };
-        let replicas =
-            self.members.iter().filter(|(name, _)| self.leader.as_ref().is_none_or(|it| it.name != **name));
-        let reasons: Vec<String> = replicas.map(why).collect::<Option<_>>()?;
-        Some(if reasons.is_empty() { "it has only one instance".to_owned() } else { reasons.join("; ") })
     }
 
     /// Whether a Patroni does not log in again if a recent etcd has forgotten its token.

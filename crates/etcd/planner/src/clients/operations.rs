@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use quorate_postgres::Objection;
 use quorate_value::quote::shell;
 
 use crate::Release;
-use crate::risk::{FAILOVER, OUTAGE};
+use crate::command::STATUS;
+use crate::risk::{FAILOVER, LOST_ROWS, OUTAGE};
 
 use super::{
     Api, Clients, ClusterKeys, Fault, KNOWN, Patroni, PatroniFault, PauseOwner, Seen, Settings, Severity,
@@ -69,6 +71,17 @@ pub enum Refusal {
          setting off with `patronictl edit-config`. To accept the wait: {OUTAGE}"
     )]
     HoldsCommits(String),
+    #[error(
+        "PostgreSQL cluster {scope} has no working primary, and with other data in etcd, Patroni could promote an instance that \
+         lacks confirmed rows: {why}. Bring the primary back first. If all hosts answer, you can instead stop Patroni on each, and \
+         afterwards start the instances as `{STATUS}` advises. To accept the loss: {LOST_ROWS}"
+    )]
+    Forgets { scope: String, why: Objection },
+    #[error(
+        "the start of Patroni could lose rows of PostgreSQL cluster {scope}: {why}. First start the instance that `{STATUS}` \
+         names. To accept the loss: {LOST_ROWS}"
+    )]
+    StartsTooEarly { scope: String, why: Objection },
     #[error("Patroni on {0} is not running: start it")]
     NotRunning(String),
     #[error(
@@ -193,20 +206,19 @@ pub fn check_upgrade(clients: &Clients, release: Release, options: &str) -> Resu
 
 /// The faults that make it unsafe to take a host away, or show that one is not fully back.
 pub fn unready(clients: &Clients) -> Vec<Fault> {
-    let is_behind = |host: &str| {
-        clients.patronis.iter().any(|it| it.host == host && !clients.leads(it) && !it.replicates)
+    let is_unready = |fault: &Fault| {
+        fault.severity() == Severity::Broken
+            || matches!(
+                fault,
+                Fault::Postgres { .. }
+                    | Fault::Diverged { .. }
+                    | Fault::Idle(_)
+                    | Fault::Paused(_)
+                    | Fault::OldApi(_)
+                    | Fault::Unread(_)
+            )
     };
-    let unready = |fault| match fault {
-        Fault::Postgres { .. } | Fault::Idle(_) | Fault::Paused(_) | Fault::OldApi(_) | Fault::Unread(_) => {
-            Some(fault)
-        }
-        // A Patroni has only one fault, and this one comes before that of its replication.
-        Fault::Outdated(host) if is_behind(&host) => {
-            Some(Fault::Postgres { host, why: "does not replicate".into() })
-        }
-        _ => (fault.severity() == Severity::Broken).then_some(fault),
-    };
-    super::faults(clients, &WantedClients::default()).into_iter().filter_map(unready).collect()
+    super::faults(clients, &WantedClients::default()).into_iter().filter(is_unready).collect()
 }
 
 /// Checks that the PostgreSQL clusters stay available while `hosts` reboot one by one.
@@ -235,11 +247,53 @@ pub fn check_reboot(clients: &Clients, hosts: &[String], allow_outage: bool) -> 
 
 /// Checks that a replica can take over, if this Patroni leads.
 fn check_successor(clients: &Clients, patroni: &Patroni) -> Result<(), Refusal> {
-    let keys = clients.keys.get(&patroni.prefix).filter(|_| clients.leads(patroni));
-    match keys.and_then(|keys| keys.obstacle(keys.position())) {
-        Some(why) => Err(Refusal::NoReplica { scope: patroni.scope().to_owned(), why }),
-        None => Ok(()),
+    if clients.leads(patroni) { successor(clients, patroni).map(drop) } else { Ok(()) }
+}
+
+/// The name of the replica that takes over from this Patroni.
+pub fn successor(clients: &Clients, leader: &Patroni) -> Result<String, Refusal> {
+    let refusal = |objections: Vec<Objection>| {
+        let reasons: Vec<String> = objections.iter().map(ToString::to_string).collect();
+        let why = if reasons.is_empty() { "it has only one instance".to_owned() } else { reasons.join("; ") };
+        Refusal::NoReplica { scope: leader.scope().to_owned(), why }
+    };
+    clients.postgres(&leader.prefix).successors().map(|all| all[0].name.clone()).map_err(refusal)
+}
+
+/// For how long it is worth waiting for a replica that can take over; zero if each cluster has one, or will get none.
+pub fn successor_delay(clients: &Clients) -> Duration {
+    let is_due = |(prefix, _): &(&String, &ClusterKeys)| {
+        clients
+            .postgres(prefix)
+            .successors()
+            .is_err_and(|objections| objections.iter().any(Objection::may_pass))
+    };
+    clients.keys.iter().filter(is_due).map(|(_, keys)| 2 * keys.loop_wait()).max().unwrap_or_default()
+}
+
+/// Checks that no replica with too few rows is promoted, if etcd loses what Patroni has recorded about them.
+pub fn check_forgetting(clients: &Clients) -> Result<(), Refusal> {
+    for patronis in clients.clusters() {
+        let pause = patronis.iter().find_map(|patroni| clients.settings(patroni)?.pause);
+        if pause != Some(PauseOwner::Operator)
+            && let Err(why) = clients.postgres(&patronis[0].prefix).check_forgetting()
+        {
+            return Err(Refusal::Forgets { scope: patronis[0].scope().to_owned(), why });
+        }
     }
+    Ok(())
+}
+
+/// Checks that the start of the Patronis on a host loses no rows.
+pub fn check_start(clients: &Clients, host: &str) -> Result<(), Refusal> {
+    let all = clients.patronis.iter().chain(clients.drained_patronis());
+    for patroni in all.filter(|patroni| patroni.host == host && !patroni.runs()) {
+        let postgres = clients.postgres(&patroni.prefix);
+        if let Some(Err(why)) = postgres.instance(&patroni.name).map(|own| postgres.check_start(own)) {
+            return Err(Refusal::StartsTooEarly { scope: patroni.scope().to_owned(), why });
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the PostgreSQL clusters take writes without a host. What is wrong with its replicas does not matter.
@@ -342,8 +396,9 @@ pub fn is_own_pause(keys: &ClusterKeys, has_pause_file: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{clients, keys, names, with_auth};
+    use super::super::fixture::{clients, keys, lose, names, stop, view, with_auth};
     use super::*;
+    use quorate_postgres::{Database, Synchronous, View};
 
     fn upgrade(clients: &Clients, to: &str) -> Result<Vec<String>, Refusal> {
         check_upgrade(clients, Release::parse(to).unwrap(), "")
@@ -358,7 +413,7 @@ mod tests {
         };
         assert!(is_ready(|_| ()) && is_ready(|it| it.knows_config = false));
         assert!(!is_ready(|it| (it.is_idle, it.settings) = (true, Some(Settings::default()))));
-        assert!(!is_ready(|it| (it.knows_config, it.replicates) = (false, false)));
+        assert!(!is_ready(|it| (it.knows_config, it.database.view) = (false, Some(Ok(View::default())))));
     }
 
     #[test]
@@ -468,9 +523,10 @@ mod tests {
         clients.patronis[1].starts_at_boot = false;
         assert_eq!(check_reboot(&clients, &names("r"), false), Err(Refusal::NotEnabled("r".into())));
         let mut silent = clients.clone();
-        (silent.patronis[1].state, silent.patronis[1].replicates) = (UnitState::Unreachable, false);
+        (silent.patronis[1].state, silent.patronis[1].database) =
+            (UnitState::Unreachable, Database::default());
         assert_eq!(check_reboot(&silent, &names("r"), false), Err(Refusal::Unreachable("r".into())));
-        clients.patronis[1].replicates = false;
+        view(&mut clients, 0).senders.clear();
         assert!(matches!(check_reboot(&clients, &names("p"), false), Err(Refusal::Fault(_))));
         clients.patronis.pop();
         keys(&mut clients).members.remove("r");
@@ -493,7 +549,7 @@ mod tests {
 
         let make_strict: fn(&mut Clients) = |it| {
             keys(it).settings = Some(Settings { synchronous: true, is_strict: true, ..Settings::default() });
-            keys(it).standbys = names("r");
+            keys(it).record.sync = Some(Synchronous { leader: "p".into(), standbys: names("r"), quorum: 0 });
         };
         for host in ["p", "r"] {
             assert_eq!(check(host, make_strict), Err(Refusal::HoldsCommits("db".into())));
@@ -533,14 +589,40 @@ mod tests {
 
     #[test]
     fn reboot_of_a_primary_needs_a_replica_that_may_take_over() {
-        let refusal = |host, position, no_failover| {
+        let refusal = |host, lag, no_failover| {
             let mut clients = clients();
-            keys(&mut clients).members.get_mut("p").unwrap().position = Some(position);
+            view(&mut clients, 0).senders[0].lag = Some(lag);
             keys(&mut clients).members.get_mut("r").unwrap().no_failover = no_failover;
             check_reboot(&clients, &names(host), false).err().map(|it| it.to_string())
         };
         assert_eq!([refusal("p", 1 << 20, false), refusal("r", 1 << 30, true)], [None, None]);
         assert!(refusal("p", 0, true).unwrap().contains("r has the tag nofailover"));
         assert!(refusal("p", 25_000_000, false).unwrap().contains("r is 25000000 bytes behind"));
+    }
+
+    #[test]
+    fn successor_can_hold_the_virtual_ip() {
+        let mut clients = clients();
+        assert_eq!(successor(&clients, &clients.patronis[0]).as_deref(), Ok("r"));
+        clients.patronis[1].vip = None;
+        let refusal = check_drain(&clients, "p", false).unwrap_err().to_string();
+        assert!(refusal.contains("no vip-manager would give r the virtual IP"), "{refusal}");
+    }
+
+    #[test]
+    fn etcd_forgets_only_if_no_stale_replica_would_be_promoted() {
+        let is_refused = |change: fn(&mut Clients)| {
+            let mut clients = clients();
+            clients.patronis[1].database.log.as_mut().unwrap().end = 50;
+            change(&mut clients);
+            check_forgetting(&clients).is_err()
+        };
+        assert!(is_refused(|it| stop(it, 0)) && is_refused(|it| lose(it, 0)));
+        assert!(
+            !is_refused(|_| ())
+                && !is_refused(|it| it.keys.clear())
+                && !is_refused(|it| keys(it).leader = None)
+        );
+        assert!(!is_refused(|it| (0..2).for_each(|at| stop(it, at))));
     }
 }

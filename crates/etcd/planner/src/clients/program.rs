@@ -159,7 +159,7 @@ impl Clients {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{clients, keys, known, names};
+    use super::super::fixture::{clients, keys, known, names, view};
     use super::super::{Fault, Severity, WantedClients, faults};
     use super::*;
 
@@ -181,6 +181,7 @@ mod tests {
         ] {
             let mut clients = clients();
             let replica = Patroni { owner, state, ..clients.patronis.remove(1) };
+            view(&mut clients, 0).senders.clear();
             keys(&mut clients).members.remove("r");
             keys(&mut clients).settings.take_if(|_| !is_here);
             clients.add(&replica, &known(), false);

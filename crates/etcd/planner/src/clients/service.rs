@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use quorate_postgres::Writes;
 use serde::{Deserialize, Serialize};
 
 use super::{Api, Clients, ClusterKeys, Patroni, Seen, UnitState, WantedClients};
@@ -25,12 +26,18 @@ pub struct Service {
 pub struct Database {
     /// Its scope.
     pub cluster: String,
-    /// `None` if the host that may have the primary was not examined.
+    /// `None` if the host that may have the primary was not examined, or the primary has not answered.
     pub takes_writes: Option<bool>,
     /// The hosts on which a primary runs.
     pub primaries: Vec<String>,
     /// It is meant to take no writes, and has its leader.
     pub standby: bool,
+    /// Its primary rejects writes by its settings.
+    #[serde(default)]
+    pub read_only: bool,
+    /// It has no primary, and its newest rows may be only on these hosts, which were not examined.
+    #[serde(default)]
+    pub rows_on: Vec<String>,
     /// The primary's host has a vip-manager, but not the virtual IP.
     pub lacks_virtual_ip: bool,
     /// The other hosts that have the virtual IP, so that clients may reach a replica.
@@ -100,9 +107,13 @@ impl Database {
             Some(keys) => !keys.lacks_leader() && leader.is_some_and(unseen),
             None => patronis.is_empty() || seen().count() < patronis.len(),
         };
+        let postgres = clients.postgres(prefix);
+        let writes = primaries.first().and_then(|primary| postgres.instance(&primary.name)?.writes());
         let takes_writes = match primaries.len() {
             0 => (!may_have_primary).then_some(false),
-            _ => Some(!keys.is_some_and(ClusterKeys::holds_commits)),
+            1 if keys.is_some_and(ClusterKeys::holds_commits) => Some(false),
+            1 => writes.map(|writes| writes == Writes::Work),
+            _ => Some(true),
         };
 
         let registered: Vec<&str> = clients
@@ -121,6 +132,8 @@ impl Database {
             cluster: patronis.first().map_or_else(name, |it| it.scope()).to_owned(),
             takes_writes,
             standby,
+            read_only: writes == Some(Writes::AreRejected),
+            rows_on: postgres.missing_rows().map_or_default(|rows| rows.unseen),
             drained,
             stray_virtual_ip: seen()
                 .filter(|it| {
@@ -134,7 +147,7 @@ impl Database {
                 || keys.is_none()
                     && patronis.iter().any(|it| it.settings.is_some_and(|it| it.pause.is_some())),
             replicas: instances.saturating_sub(1),
-            streaming: seen().filter(|it| it.replicates && !it.primary && !clients.leads(it)).count(),
+            streaming: seen().filter(|it| clients.streams(it) && !clients.leads(it)).count(),
             unexamined: with_key
                 .filter(|name| is_instance(name) && unseen(name) && Some(*name) != leader)
                 .count(),
@@ -167,9 +180,18 @@ impl fmt::Display for Database {
                 )
             }
             (Some(true), _) => write!(f, "takes writes on {hosts}"),
+            (Some(false), 1) if self.read_only => {
+                write!(f, "TAKES NO WRITES, since the primary on {hosts} is read-only")
+            }
             (Some(false), 1) => write!(f, "TAKES NO WRITES, since commits on {hosts} wait for a replica"),
             (Some(false), _) if self.standby => write!(f, "is a standby cluster"),
+            (Some(false), _) if !self.rows_on.is_empty() => {
+                write!(f, "TAKES NO WRITES, and its newest rows may be only on {}", self.rows_on.join(" or "))
+            }
             (Some(false), _) => write!(f, "TAKES NO WRITES"),
+            (None, 1) => {
+                write!(f, "UNKNOWN whether it takes writes, since the primary on {hosts} does not answer")
+            }
             (None, _) => write!(f, "UNKNOWN whether it takes writes, since no primary was examined"),
         }?;
         match self.replicas {
@@ -191,7 +213,7 @@ impl fmt::Display for Database {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{PREFIX, clients, keys};
+    use super::super::fixture::{PREFIX, clients, keys, lose, view};
     use super::super::{Owner, PauseOwner, Settings, Standby, Unknown, Unlisted, WantedPatroni};
     use super::*;
 
@@ -200,7 +222,8 @@ mod tests {
         type Change = fn(&mut Clients, &mut WantedClients);
         fn silence(clients: &mut Clients, at: usize) {
             let it = &mut clients.patronis[at];
-            (it.state, it.primary, it.replicates, it.vip) = (UnitState::Unreachable, false, false, None);
+            (it.state, it.primary, it.vip) = (UnitState::Unreachable, false, None);
+            it.database = quorate_postgres::Database::default();
         }
         fn only_keys(clients: &mut Clients) {
             let key = |it: Patroni| Unlisted { key: it.key(), address: it.host }.into();
@@ -209,23 +232,28 @@ mod tests {
         #[rustfmt::skip] // read in columns
         let cases: &[(Change, &str, bool)] = &[
             (|_, _| {}, "takes writes on p; 1 of 1 replicas streaming", true),
-            (|c, _| c.patronis[0].receivers = vec!["address of r".into()], "takes writes on p; 1 of 1 replicas streaming", true),
-            (|c, _| { c.patronis[0].receivers = vec!["r".into()]; c.patronis.remove(1); }, "takes writes on p; no replica; also streams to r", true),
+            (|c, _| view(c, 0).senders[0].address = "address of r".into(), "takes writes on p; 1 of 1 replicas streaming", true),
+            (|c, _| drop(c.patronis.remove(1)), "takes writes on p; no replica; also streams to r", true),
             (|c, _| c.patronis[1].vip.as_mut().unwrap().has_address = true, "takes writes on p, but ITS VIRTUAL IP IS ALSO ON r; 1 of 1 replicas streaming", false),
             (|c, _| c.keys.clear(), "takes writes on p; 1 of 1 replicas streaming", true),
-            (|c, _| c.patronis[1].replicates = false, "takes writes on p; 0 of 1 replicas streaming", false),
+            (|c, _| view(c, 1).receives = false, "takes writes on p; 0 of 1 replicas streaming", false),
+            (|c, _| view(c, 0).senders.clear(), "takes writes on p; 0 of 1 replicas streaming", false),
+            (|c, _| view(c, 0).waiting = 1, "TAKES NO WRITES, since commits on p wait for a replica; 1 of 1 replicas streaming", false),
+            (|c, _| view(c, 0).is_read_only = true, "TAKES NO WRITES, since the primary on p is read-only; 1 of 1 replicas streaming", false),
+            (|c, _| c.patronis[0].database.view = None, "UNKNOWN whether it takes writes, since the primary on p does not answer; 1 of 1 replicas streaming", false),
+            (|c, _| { lose(c, 0); view(c, 1).receives = false; }, "TAKES NO WRITES, and its newest rows may be only on p; 0 of 1 replicas streaming", false),
             (|c, _| silence(c, 1), "takes writes on p; 0 of 1 replicas streaming, 1 not examined", false),
             (|c, _| { silence(c, 1); keys(c).members.remove("r"); }, "takes writes on p; 0 of 1 replicas streaming", false),
             (|_, w| w.postgres.push(WantedPatroni { host: "n".into(), prefix: PREFIX.into(), has_vip: false }), "takes writes on p; 1 of 2 replicas streaming", false),
-            (|c, _| { c.patronis[0].is_idle = true; c.patronis[1].replicates = false; }, "TAKES NO WRITES; 0 of 1 replicas streaming", false),
+            (|c, _| { c.patronis[0].is_idle = true; view(c, 1).receives = false; }, "TAKES NO WRITES; 0 of 1 replicas streaming", false),
             (|c, _| c.patronis[1].primary = true, "HAS 2 PRIMARIES, on p, r; 0 of 1 replicas streaming", false),
             (|c, _| c.patronis[0].vip.as_mut().unwrap().has_address = false, "takes writes on p, but NOT AT ITS VIRTUAL IP; 1 of 1 replicas streaming", false),
             (|c, _| silence(c, 0), "UNKNOWN whether it takes writes, since no primary was examined; 1 of 1 replicas streaming", false),
             (|c, _| only_keys(c), "UNKNOWN whether it takes writes, since no primary was examined; 0 of 1 replicas streaming, 1 not examined", false),
             (|c, _| { only_keys(c); keys(c).leader = None; c.unknown.remove(0); keys(c).members.remove("p"); }, "TAKES NO WRITES; no replica, 1 not examined", false),
             (|c, _| keys(c).settings = Some(Settings { pause: Some(PauseOwner::Operator), ..Settings::default() }), "takes writes on p; 1 of 1 replicas streaming; PAUSED", false),
-            (|c, _| { keys(c).settings = Some(Settings { standby: Some(Standby::Stream), ..Settings::default() }); (c.patronis[0].primary, c.patronis[0].replicates) = (false, true); }, "is a standby cluster; 1 of 1 replicas streaming", true),
-            (|c, _| { keys(c).settings = Some(Settings { synchronous: true, is_strict: true, ..Settings::default() }); keys(c).members.remove("r"); c.patronis.remove(1); }, "TAKES NO WRITES, since commits on p wait for a replica; no replica", false),
+            (|c, _| { keys(c).settings = Some(Settings { standby: Some(Standby::Stream), ..Settings::default() }); c.patronis[0].primary = false; view(c, 0).receives = true; }, "is a standby cluster; 1 of 1 replicas streaming", true),
+            (|c, _| { keys(c).settings = Some(Settings { synchronous: true, is_strict: true, ..Settings::default() }); keys(c).members.remove("r"); c.patronis.remove(1); view(c, 0).senders.clear(); }, "TAKES NO WRITES, since commits on p wait for a replica; no replica", false),
         ];
         for (change, line, is_well) in cases {
             let (mut clients, mut wanted) = (clients(), WantedClients::default());

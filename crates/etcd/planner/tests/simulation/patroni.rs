@@ -6,6 +6,7 @@
 use quorate_planner::clients::{
     Clients, ClusterKeys, LeaderKey, MemberKey, Patroni, PauseOwner, Settings, UnitState,
 };
+use quorate_postgres::View;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -272,7 +273,12 @@ impl Database {
             data: "/data".into(),
             is_idle: host.postgres == Postgres::Down,
             primary: host.postgres == Postgres::Primary,
-            replicates: host.postgres == Postgres::Replica && self.primary().is_some(),
+            database: quorate_postgres::Database {
+                identifier: Some(1),
+                view: (host.postgres == Postgres::Replica)
+                    .then(|| Ok(View { receives: self.primary().is_some(), ..View::default() })),
+                ..quorate_postgres::Database::default()
+            },
             ..Patroni::default()
         };
         Clients {

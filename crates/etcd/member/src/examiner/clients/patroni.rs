@@ -3,14 +3,15 @@
 use super::is_ours;
 use super::service::{self, Launch};
 use crate::examiner::network::{LISTENING, sockets};
-use crate::examiner::process::{content, known_text};
+use crate::examiner::process::known_text;
 use crate::examiner::{Process, now, output, text};
 use quorate_host::Unread;
 use quorate_host::clients::{Patroni, Postgres, Secret};
-use quorate_host::excerpt::printable;
 use quorate_module::Ctx;
+use quorate_postgres_host::{Found, Login};
 use quorate_system::glob::glob;
 use quorate_system::process::is_executable;
+use quorate_value::{FileId, Value, str_of};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -131,13 +132,9 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
     let waits = main.is_some_and(|main| waits(main, &log));
     let complaint = log.lines().rfind(|line| COMPLAINTS.iter().any(|words| line.contains(words)));
     let asked = service.as_ref().zip(patronictl.as_ref()).filter(|_| waits || main.is_none());
-    let given = environment.split('\0').find_map(|it| it.strip_prefix("PATRONI_POSTGRESQL_DATA_DIR="));
-    let data = given
-        .filter(|it| !it.is_empty())
-        .map(str::to_owned)
-        .or_else(|| texts.iter().rev().find_map(|text| data_directory(text)));
-    let postgres = data.as_deref().map_or_default(postgres);
-    let idle = unit.filter(|_| main.is_none() || !(postgres.is_primary || postgres.replicates));
+    let postgres = postgres(&texts, &environment);
+    let receives = postgres.database.seen().is_some_and(|view| view.receives);
+    let idle = unit.filter(|_| main.is_none() || !(postgres.is_primary || receives));
     let earlier = idle
         .and_then(|unit| output(ctx, &["journalctl", "-q", "-o", "cat", "-n", "20", "-u", unit]).into_seen());
     Ok(Patroni {
@@ -167,12 +164,6 @@ fn describe(ctx: &Ctx, config: &str, unit: Option<&str>, programs: Option<&Path>
 fn has_watchdog(main: Process) -> Option<bool> {
     let files = main.open_files();
     (!files.is_empty()).then(|| files.iter().any(|(_, file)| file.starts_with("/dev/watchdog")))
-}
-
-fn data_directory(config: &str) -> Option<String> {
-    let value = config.lines().find_map(|line| line.trim_start().strip_prefix("data_dir:"))?;
-    let path = quorate_yaml::parse(value.trim(), quorate_value::FileId::default()).ok()?.root.to_value();
-    path.as_str().filter(|path| !path.is_empty()).map(str::to_owned)
 }
 
 /// Patroni opens its REST API only after etcd has answered. Without a sign in its log, it gets 30 s for that.
@@ -208,54 +199,30 @@ fn release(ctx: &Ctx, user: Option<&str>, patronictl: &str) -> Option<String> {
     by_interpreter().or_else(|| run(&[patronictl, "version"]))
 }
 
-/// The seconds after which a receiver of WAL counts as one that streams, even if it has got nothing.
-const RECEIVER_LASTS: f64 = 2.0;
-
-/// A state in `pg_control`, where it follows the identifier and two versions.
-const IN_CRASH_RECOVERY: u32 = 4;
-
-/// The host in the title of a process that streams the log, such as `postgres: walsender USER HOST(PORT) streaming 0/3`.
-fn receiver(title: &str) -> Option<String> {
-    let (before, _) = title.strip_prefix("postgres: ")?.split_once(") streaming ")?;
-    Some(printable(before.rsplit_once('(')?.0.rsplit(' ').next()?))
-}
-
-fn postgres(data: &str) -> Postgres {
-    let file = |name: &str| Path::new(data).join(name);
-    let control = content(file("global/pg_control")).into_seen().unwrap_or_default();
-    let state = text(file("postmaster.pid"));
-    let pid = state.lines().next().and_then(|line| line.parse::<u32>().ok());
-    let runs = pid.is_some_and(|pid| Path::new(&format!("/proc/{pid}")).is_dir());
-
-    // The status is missing early in a start, and before PostgreSQL 10. After a crash of a backend, it stays `ready`.
-    let has_started = match state.lines().nth(7) {
-        Some(status) => matches!(status.trim(), "ready" | "standby"),
-        None => text(file("PG_VERSION")).starts_with("9."),
+/// The PostgreSQL that these files and variables of a Patroni name.
+fn postgres(texts: &[Secret], environment: &str) -> Postgres {
+    let parse = |text: &Secret| Some(quorate_yaml::parse(text, FileId::default()).ok()?.root.to_value());
+    let files: Vec<Value> = texts.iter().filter_map(parse).collect();
+    let setting = |variable: &str, path: &str| {
+        let given = environment.split('\0').find_map(|pair| pair.strip_prefix(variable)?.strip_prefix('='));
+        let in_file = |file: &Value| {
+            let value = path.split('.').try_fold(file.get("postgresql")?, |value, name| value.get(name))?;
+            (!value.is_null()).then(|| str_of(value))
+        };
+        let value = given.filter(|value| !value.is_empty()).map(str::to_owned);
+        value.or_else(|| files.iter().rev().find_map(in_file)).filter(|value| !value.is_empty())
     };
-    let has_crashed = control.get(16..20) == Some(&IN_CRASH_RECOVERY.to_ne_bytes());
+    let Some(data) = setting("PATRONI_POSTGRESQL_DATA_DIR", "data_dir") else { return Postgres::default() };
 
-    let receives = |process: &Process| {
-        let title = process.read("cmdline");
-        // One that the primary turns away exists for a moment every few seconds. The title changes only with new WAL.
-        let has_lasted = || process.started_exactly().is_some_and(|started| now() - started > RECEIVER_LASTS);
-        title.starts_with("postgres: ")
-            && ["walreceiver", "wal receiver"].iter().any(|it| title.contains(it))
-            && (title.contains(" streaming ") || has_lasted())
-    };
-    let processes = if runs { Process::all() } else { Vec::new() };
-    let is_own = |process: &&Process| process.stat().get(1) == pid.map(|pid| pid.to_string()).as_ref();
-    Postgres {
-        receivers: processes
-            .iter()
-            .filter_map(|it| receiver(&it.read("cmdline")).filter(|_| is_own(&it)))
-            .collect(),
-        data: data.to_owned(),
-        identifier: control.first_chunk().copied().map(u64::from_ne_bytes),
-        settings: text(file("patroni.dynamic.json")).into(),
-        runs: runs && has_started && !has_crashed,
-        is_primary: runs && !file("standby.signal").exists() && !file("recovery.conf").exists(),
-        replicates: processes.iter().filter(is_own).any(receives),
-    }
+    let folder = setting("PATRONI_POSTGRESQL_CONFIG_DIR", "config_dir");
+    let user = setting("PATRONI_SUPERUSER_USERNAME", "authentication.superuser.username");
+    let password =
+        setting("PATRONI_SUPERUSER_PASSWORD", "authentication.superuser.password").map(Secret::from);
+    let login = Login { user: user.as_deref(), password: password.as_deref() };
+    let Found { database, runs, is_primary } =
+        quorate_postgres_host::read(Path::new(&data), Path::new(folder.as_ref().unwrap_or(&data)), &login);
+    let settings = text(Path::new(&data).join("patroni.dynamic.json")).into();
+    Postgres { data, database, settings, runs, is_primary }
 }
 
 #[cfg(test)]
@@ -271,13 +238,6 @@ mod tests {
     }
 
     #[test]
-    fn only_a_process_that_streams_names_a_receiver() {
-        let titles =
-            ["shop: walsender copier fd::4(51) streaming 0/3", "walsender copier a(51) sending backup"];
-        assert_eq!(titles.map(|it| receiver(&format!("postgres: {it}"))), [Some("fd::4".to_owned()), None]);
-    }
-
-    #[test]
     fn configuration_is_the_last_word_of_a_command_of_patroni() {
         let config = |command: &str| {
             invocation(&command.split(' ').map(str::to_owned).collect::<Vec<_>>(), "/w")
@@ -290,35 +250,13 @@ mod tests {
     }
 
     #[test]
-    fn database_runs_only_between_its_start_and_a_crash() {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir(dir.path().join("global")).unwrap();
-        let write = |name, bytes: &[u8]| std::fs::write(dir.path().join(name), bytes).unwrap();
-
-        for (release, status, state, runs) in [
-            ("15", "ready   ", 6_u32, true),
-            ("15", "standby ", 5, true),
-            ("15", "ready   ", 4, false),
-            ("15", "starting", 6, false),
-            ("15", "stopping", 6, false),
-            ("15", "", 6, false),
-            ("9.6", "", 6, true),
-        ] {
-            write("PG_VERSION", release.as_bytes());
-            write("postmaster.pid", format!("{}{}{status}", std::process::id(), "\n".repeat(7)).as_bytes());
-            write("global/pg_control", &[&[0; 16][..], &state.to_ne_bytes()].concat());
-            assert_eq!(postgres(dir.path().to_str().unwrap()).runs, runs, "{release} {status} {state}");
-        }
-    }
-
-    #[test]
     fn stopped_database_has_its_identifier_and_no_role() {
         let dir = tempfile::tempdir().unwrap();
         let config = format!("postgresql:\n  data_dir: '{}' # here\n", dir.path().display());
         std::fs::create_dir(dir.path().join("global")).unwrap();
         std::fs::write(dir.path().join("global/pg_control"), 7_u64.to_ne_bytes()).unwrap();
-        let found = || postgres(&data_directory(&config).unwrap());
-        assert_eq!((found().identifier, found().is_primary), (Some(7), false));
+        let found = || postgres(&[config.clone().into()], "");
+        assert_eq!((found().database.identifier, found().is_primary), (Some(7), false));
         std::fs::write(dir.path().join("postmaster.pid"), format!("{}\n", std::process::id())).unwrap();
         assert!(found().is_primary);
         std::fs::write(dir.path().join("standby.signal"), "").unwrap();

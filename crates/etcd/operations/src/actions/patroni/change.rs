@@ -17,7 +17,7 @@ use quorate_observe::patroni::host::{Instance, cannot_inspect};
 use quorate_observe::session::message;
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
-use quorate_value::str_of;
+use quorate_value::{Value, str_of};
 use zeroize::Zeroizing;
 
 /// The settings that say which instance a Patroni is. With the former ones, it could start beside the cluster, or without
@@ -253,7 +253,9 @@ impl Work<'_> {
             IDENTITY.map(|name| settings.text(name))
         };
 
+        let found = value(&self.context.scope(&machine.host), "pg_found").unwrap_or_default();
         flag(self.call.scope, "pg_launches")
+            && found.get("starts_any_time").is_some_and(Value::is_truthy)
             && has_worked
             && machine.has_data()
             && identity(&change.former) == identity(&change.wanted)

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Prints what keeps PostgreSQL from creating its data in the directory $1: `closed PARENT`, or `entry NAME`. Writes nothing.
+# Prints what keeps PostgreSQL from creating its data in the directory $1: `closed PARENT`, `entry NAME`, or
+# `database IDENTIFIER` for one that Patroni has never run. Writes nothing.
 cd / || exit
 # Before the installation, a user without rights stands in for postgres.
 user=postgres; id postgres >/dev/null 2>&1 || user=nobody
@@ -13,4 +14,6 @@ if [ -n "${closed:-}" ] && runuser -u $user -- true; then
   printf 'closed %s\n' "$closed"
 elif [ -d "$1" ] && [ ! -e "$1/PG_VERSION" ]; then
   find "$1/" -mindepth 1 -maxdepth 1 -printf 'entry %f\n' -quit
+elif [ -e "$1/global/pg_control" ] && [ ! -e "$1/patroni.dynamic.json" ]; then
+  printf 'database %s\n' "$(od -An -tu8 -N8 "$1/global/pg_control" | tr -d ' ')"
 fi

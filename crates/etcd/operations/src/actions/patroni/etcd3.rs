@@ -114,9 +114,10 @@ impl Work<'_> {
         let patronis: Vec<&Patroni> = instances.iter().map(|it| &it.facts).collect();
         let has_none = is_gone && keys.leader.is_none() && !instances.iter().any(|it| it.primary);
         let primary = match operations::check_etcd3(&patronis, &listed, &keys) {
-            Err(Refusal::NoPrimary(_)) if has_none => {
-                Ok(instances.iter().position(|it| !it.replicates).unwrap_or(0))
-            }
+            Err(Refusal::NoPrimary(_)) if has_none => Ok(instances
+                .iter()
+                .position(|it| it.database.seen().is_none_or(|view| !view.receives))
+                .unwrap_or(0)),
             checked => checked,
         };
         let primary = primary.map_err(|refusal| TaskFailure::action(refusal.to_string()))?;

@@ -10,6 +10,7 @@
 use super::machine::{Machine, Settings};
 use super::network;
 use super::stages::{self, Stage, Tls};
+use super::start::{self, Turn};
 use crate::plan::ports::{self, Port, Way};
 use quorate_cluster::{Endpoint, Scheme};
 use quorate_host::Question;
@@ -17,11 +18,12 @@ use quorate_host::clients::{Patroni, VipManager};
 use quorate_host::excerpt::printable;
 use quorate_observe::clients::{self, script};
 use quorate_observe::context::cluster::{Cluster, EtcdContext, text, value};
-use quorate_observe::patroni::host::prefix;
+use quorate_observe::patroni::host::{Instance, prefix};
 use quorate_observe::patroni::network::{Network, address, client_network};
 use quorate_observe::patroni::values;
 use quorate_observe::session::EtcdSession;
 use quorate_observe::{EtcdCall, report};
+use quorate_planner::clients::{Clients, Patroni as PlannedPatroni};
 use quorate_run::task::TaskFailure;
 use quorate_value::{Dict, Value, dict, str_of};
 use quorate_vars::specified;
@@ -94,7 +96,9 @@ pub(super) async fn examined(
     }
     refusals.extend(mistakes(wanted, own, all.len()));
     refusals.extend(needs_restart(wanted, own));
-    refusals.extend(unusable_directory(context, wanted, own).await);
+    let cluster = cluster(context, wanted, hosts, &machines);
+    let unusable = unusable_directory(context, wanted, own, &cluster).await;
+    refusals.extend(unusable.clone());
     if call.scope.is_given("pg_api_password")
         && text(call.scope, "pg_api_password").is_none_or(|it| it.is_empty())
     {
@@ -151,7 +155,17 @@ pub(super) async fn examined(
     let is_primary = |host: &str| text(&context.scope(host), "pg_role").as_deref() == Some("primary");
     let may_have_lost_data = own.patroni().is_some() && machines.len() < hosts.len();
     let copies = !own.has_data() && (machines.iter().any(Machine::has_data) || may_have_lost_data);
-    let stands_in = own.has_data() && machines.iter().any(|it| is_primary(&it.host) && !it.has_data());
+    let in_play: Vec<String> = value(call.scope, "pg_here")
+        .as_ref()
+        .and_then(Value::as_list)
+        .unwrap_or_default()
+        .iter()
+        .map(str_of)
+        .collect();
+    let scope = text(call.scope, "pg_cluster").unwrap_or_default();
+    let turn = start::turn(&cluster, &scope, call.host, &in_play, clients::allows_lost_rows(call.scope));
+    let starts_first = turn == Turn::First || turn == Turn::Any && is_primary(call.host) && !copies;
+    let start_refusal = if let Turn::Never(why) = &turn { Some(why.clone()) } else { unusable };
 
     let list = |texts: Vec<String>| texts.into_iter().map(Value::from).collect::<Value>();
     let mut result = dict! {
@@ -165,7 +179,9 @@ pub(super) async fn examined(
         "mistakes" => Value::dict(of_cluster),
         "owner_refusal" => owner_refusal(wanted, own).unwrap_or_default(),
         "copies" => copies,
-        "starts_first" => stands_in || is_primary(call.host) && !copies,
+        "starts_first" => starts_first,
+        "starts_any_time" => matches!(turn, Turn::Any | Turn::First),
+        "start_refusal" => start_refusal.unwrap_or_default(),
         "runs" => own.runs_postgres(),
         "tls" => stage.tls.name(),
         "demands_password" => stage.demands_password,
@@ -179,6 +195,25 @@ pub(super) async fn examined(
         result.insert("virtual_ip", present.map_or_default(|it| it.to_string()));
     }
     Ok(result)
+}
+
+/// The instances of `pgsql.yml` on these hosts. Patroni's keys are not read, since the controller may lack a login.
+fn cluster(
+    context: &EtcdContext,
+    wanted: &Wanted,
+    hosts: &[String],
+    machines: &[Machine],
+) -> quorate_postgres::Cluster {
+    let of_host = |host: &String| match machines.iter().find(|machine| machine.host == *host) {
+        Some(machine) => {
+            Instance::all(host, &machine.report).ok()?.into_iter().find(|instance| instance.managed)
+        }
+        None => Instance::of_inventory(context, host),
+    };
+    // The run may give a stopped cluster another name.
+    let renamed = |instance: Instance| PlannedPatroni { prefix: wanted.prefix.clone(), ..instance.facts };
+    let patronis = hosts.iter().filter_map(of_host).map(renamed).collect();
+    Clients { patronis, ..Clients::default() }.postgres(&wanted.prefix)
 }
 
 /// The refusal of a new password for only some REST APIs, which would demand none until all have it.
@@ -308,10 +343,18 @@ fn needs_restart(wanted: &Wanted, machine: &Machine) -> Option<String> {
     ))
 }
 
-/// Why a new instance could not get its data into `pg_data`.
-async fn unusable_directory(context: &EtcdContext, wanted: &Wanted, machine: &Machine) -> Option<String> {
+/// Why Patroni could not use `pg_data`.
+async fn unusable_directory(
+    context: &EtcdContext,
+    wanted: &Wanted,
+    machine: &Machine,
+    cluster: &quorate_postgres::Cluster,
+) -> Option<String> {
     let Wanted { host, data, .. } = wanted;
-    if machine.has_data() || machine.is_in_service() || !data.starts_with('/') {
+    let has_run = machine.patroni().is_some_and(|patroni| {
+        Path::new(&patroni.postgres.data) == Path::new(data) && !patroni.postgres.settings.is_empty()
+    });
+    if has_run || machine.is_in_service() || !data.starts_with('/') {
         return None;
     }
 
@@ -321,6 +364,7 @@ async fn unusable_directory(context: &EtcdContext, wanted: &Wanted, machine: &Ma
             "user postgres cannot reach {data}: {} is closed to this user. Open it with chmod o+x, or choose another pg_data",
             printable(parent)
         )),
+        ("database", identifier) => start::foreign_data(cluster, host, data, identifier.parse().ok()),
         (_, name) => Some(format!(
             "pg_data {data} has {}, and PostgreSQL needs an empty directory. Set pg_data to a directory below it",
             printable(name)
@@ -528,7 +572,7 @@ mod tests {
     fn running() -> Machine {
         let mut machine = machine(FILE, "{ip: 10.0.0.2, interface: ens18}");
         let patroni = &mut machine.report.patronis[0];
-        (patroni.postgres.runs, patroni.postgres.identifier) = (true, Some(1));
+        (patroni.postgres.runs, patroni.postgres.database.identifier) = (true, Some(1));
         patroni.service.as_mut().unwrap().activity = Activity::Running;
         machine.report.listeners =
             ["0.0.0.0:5432", "10.0.0.11:8008", "0.0.0.0:22"].map(|it| it.parse().unwrap()).into();

@@ -97,7 +97,7 @@ impl Machine {
     }
 
     pub(super) fn has_data(&self) -> bool {
-        self.patroni().is_some_and(|it| it.postgres.identifier.is_some())
+        self.patroni().is_some_and(|it| it.postgres.database.identifier.is_some())
     }
 
     /// Whether any Patroni or its PostgreSQL may use its ports at any moment.

@@ -71,7 +71,7 @@ impl Work<'_> {
         let mut keys = self.store.read(prefix).await?;
         let Some(name) = keys.leader.as_ref().map(|it| it.name.clone()) else { return Ok(false) };
         let is_missing = by_host && !instances.iter().any(|it| it.name == name && it.runs());
-        if !is_missing && !keys.lacks_leader() || keys.obstacle(None).is_some() {
+        if !is_missing && !keys.lacks_leader() || !keys.has_candidate() {
             return Ok(false);
         }
         let mut old = Progress::new(&name, true, false, None);

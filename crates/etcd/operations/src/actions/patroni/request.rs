@@ -63,6 +63,10 @@ pub(crate) enum Request {
     LoggedIn { hosts: Vec<String>, required: bool },
     /// The host of the task has no primary that a replica can replace.
     Replica { hosts: Vec<String> },
+    /// The replicas on the host of the task can stop without holding up commits, and will find their WAL when they return.
+    Leaving { hosts: Vec<String> },
+    /// No WAL is kept for replicas that are back.
+    Returned { hosts: Vec<String> },
     /// No Patroni uses etcd's v2 API.
     Etcd3 { hosts: Vec<String>, timeout: u64 },
     /// The keys that `etcd_log` has emptied have the values that Patroni has, or else those of the snapshot.
@@ -89,6 +93,8 @@ pub(crate) enum Request {
         #[serde(default = "yes")]
         required: bool,
     },
+    /// The new replica on the task's host has its data, and runs. It may take any time, but not `timeout` without progress.
+    Copied { timeout: u64 },
     /// The files, logins, replication, REST APIs and the virtual IP work.
     Verified { hosts: Vec<String>, on: Vec<String>, timeout: u64, required: bool },
     /// Returns the `last_errors` of a unit on the task's host.
@@ -111,13 +117,15 @@ impl Request {
             | Self::Idle { hosts }
             | Self::LoggedIn { hosts, .. }
             | Self::Replica { hosts }
+            | Self::Leaving { hosts }
+            | Self::Returned { hosts }
             | Self::Etcd3 { hosts, .. }
             | Self::Restored { hosts, .. }
             | Self::Examined { hosts, .. }
             | Self::Reachable { hosts, .. }
             | Self::Configured { hosts, .. }
             | Self::Verified { hosts, .. } => hosts,
-            Self::Locked | Self::Explained { .. } => &[],
+            Self::Locked | Self::Copied { .. } | Self::Explained { .. } => &[],
         }
     }
 
@@ -129,7 +137,7 @@ impl Request {
             | Self::LoggedIn { required, .. }
             | Self::Restored { required, .. }
             | Self::Configured { required, .. } => *required,
-            Self::Idle { .. } => false,
+            Self::Idle { .. } | Self::Leaving { .. } | Self::Returned { .. } => false,
             _ => true,
         }
     }

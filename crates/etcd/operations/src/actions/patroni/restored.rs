@@ -12,7 +12,7 @@ use quorate_observe::patroni::host::Instance;
 use quorate_observe::patroni::keys::{self, printable};
 use quorate_observe::patroni::saved::{Saved, source};
 use quorate_observe::session::PAUSE;
-use quorate_planner::clients::ClusterKeys;
+use quorate_planner::clients::{Clients, ClusterKeys};
 use quorate_run::task::TaskFailure;
 use quorate_value::{Value, to_json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +86,22 @@ impl Work<'_> {
                 }
                 tokio::time::sleep(PAUSE * 3).await;
             }
+        }
+        Ok(())
+    }
+
+    /// Gives a cluster without a primary the key `sync` again, if etcd has lost it.
+    pub(super) async fn record_rows(&mut self, clients: &Clients) -> Result<(), TaskFailure> {
+        let prefix = &clients.patronis[0].prefix;
+        let Some(sync) = &clients.postgres(prefix).missing_sync().filter(|_| !self.call.check) else {
+            return Ok(());
+        };
+        if self.store.retry(|client| async move { keys::create_sync(&client, prefix, sync).await }).await? {
+            self.changes.push(format!(
+                "record in {}sync that {} has all rows",
+                printable(prefix),
+                sync.leader
+            ));
         }
         Ok(())
     }
