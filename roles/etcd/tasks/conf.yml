@@ -88,15 +88,15 @@
     mode: "0644"
   when: not etcd_adopted
 
-- name: Write etcd.conf
-  ansible.builtin.template:
-    src: etcd.conf.j2
-    dest: "{{ etcd_top }}/etc/etcd/etcd.conf"
-    owner: "{{ etcd_admin.owner }}"
-    group: "{{ etcd_group }}"
-    mode: "0640"
-  register: etcd_conf_file
-  when: not etcd_adopted
+# A crash or a boot would apply settings that no member has been seen to serve with.
+- name: Record whether the file waits for the member's restart
+  ansible.builtin.set_fact:
+    etcd_conf_waits: >-
+      {{ etcd_launches | default(false) and not etcd_adopted and etcd_noted != '' and etcd_seen.verdict | default('') == 'live'
+         and (etcd_entry.healthy | default(false) or etcd_entry.learner | default(false)) and etcd_has_new_settings }}
+
+- ansible.builtin.import_tasks: write_conf.yml
+  when: not etcd_adopted and not etcd_conf_waits
 
 - ansible.builtin.import_tasks: joined.yml
 

@@ -25,6 +25,10 @@
   ansible.builtin.set_fact:
     etcd_stale: "{{ etcd_same.stdout | default('') == 'stale' }}"
 
+# The process has these settings already, as after an edit that was taken back.
+- ansible.builtin.include_tasks: write_conf.yml
+  when: etcd_conf_waits | default(false) and not etcd_stale
+
 - ansible.builtin.import_tasks: wake.yml
   when: etcd_do.launch.starts
 
@@ -81,3 +85,5 @@
   loop: "{{ hostvars[etcd_speaker].etcd_restarts.turns | default([]) }}"
   loop_control:
     loop_var: etcd_turn
+  vars:
+    etcd_writes_conf: "{{ etcd_conf_waits | default(false) }}"

@@ -60,6 +60,8 @@
                 required: "{{ etcd_bound | default(true) }}"
               when: etcd_do.main.slows_elections
             - ansible.builtin.import_tasks: conf.yml
+              vars:
+                etcd_launches: "{{ ansible_run_tags | intersect(['all', 'etcd_launch']) != [] and 'etcd_launch' not in ansible_skip_tags }}"
             - name: Report that the members still run with their former settings
               ansible.builtin.debug:
                 msg: "New settings take effect once the members restart: {{ lookup('quorate.command', 'play etcd.yml -t etcd_launch') }}"
@@ -67,7 +69,7 @@
                 quorate_summary: true
               when:
                 - etcd_conf_file is changed and ansible_run_tags | intersect(['all', 'etcd_launch']) == [] and not ansible_check_mode
-                - etcd_conf_text.splitlines() | symmetric_difference(etcd_noted.splitlines()) | reject('match', 'initial-cluster|#|$') | list != []
+                - etcd_has_new_settings
         - tags: etcd_cert
           block:
             - ansible.builtin.import_tasks: cert_issue.yml

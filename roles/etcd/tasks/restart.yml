@@ -18,6 +18,9 @@
         request: served
       register: etcd_served
 
+    - ansible.builtin.include_tasks: write_conf.yml
+      when: etcd_writes_conf | default(false)
+
     - block:
         - name: Compare the process with its next start
           etcd_fallback:
@@ -73,7 +76,7 @@
           register: etcd_way_back
           when: etcd_runner.has_host
 
-        # Their files have the same edit, which their next crash or boot would apply.
+        # Their files may have the same edit, as after `-t etcd_conf`, which their next crash or boot would apply.
         - name: Keep the other members at their former settings
           etcd_fallback:
             state: held
@@ -122,7 +125,7 @@
               {{ etcd_turn }} did not serve as before after its restart ({{ etcd_way_back.why | default('') }}). It was started with its former settings,
               and {{ 'does not serve with those either' if etcd_as_before is failed or etcd_served_as_before is failed else 'serves again' }}. {{
               etcd_way_back.next | default('') }}{{ '' if etcd_adopted else
-              '. If the change is in the inventory, correct it there and run ' ~ lookup('quorate.command', 'sync') ~ ', since the files of the other members have it, too' }}{{
+              '. If the change is in the inventory, correct it there and run ' ~ lookup('quorate.command', 'sync') }}{{
               '. Until then, a start has the former settings also on ' ~ held | join(', ') if held else '' }}
             quiet: true
           vars:

@@ -176,6 +176,7 @@ etcd_named_files: >-
       + etcd_extra_config['auth-token'] | default('') | regex_findall('-key=(/[^,]+)')) | unique | list }}
 etcd_quota_bytes: "{{ etcd_quota | string | human_to_bytes }}"
 etcd_conf_text: "{{ lookup('ansible.builtin.template', 'etcd.conf.j2') }}"
+etcd_has_new_settings: "{{ etcd_conf_text.splitlines() | symmetric_difference(etcd_noted.splitlines()) | reject('match', 'initial-cluster|#|$') | list != [] }}"
 etcd_unit_text: "{{ lookup('ansible.builtin.template', 'etcd.service.j2') }}"
 # Shell commands: a hash of what etcd reads only when it starts, and its comparison with that of the running process.
 etcd_fingerprint: "{{ lookup('quorate.etcd', 'fingerprint') }}"

@@ -191,8 +191,9 @@ fn print_image(vars: &Vars<'_>) -> Result<String> {
 /// The command that prints `stale` if the member runs with older settings than those on its host, and `settled` if its
 /// unit needs neither a start nor a reload.
 pub(crate) fn unchanged_test(vars: &Vars<'_>) -> Result<String> {
-    let now = if vars.is_check_mode()? && !vars.flag("etcd_foreign")? {
-        // the files as they would be written, so that a plan also shows the restarts that would follow
+    let is_unwritten = vars.is_check_mode()? || vars.flag("etcd_conf_waits")?;
+    let now = if is_unwritten && !vars.flag("etcd_foreign")? {
+        // the files as they would be written, in a plan or at the member's turn
         let file = |name| Ok(vars.text(name)?.trim_end_matches('\n').to_owned());
         let names = ["etcd_conf_text"].into_iter().chain(vars.is_unit()?.then_some("etcd_unit_text"));
         let files: Result<Vec<String>> = names.map(file).collect();
