@@ -6,7 +6,7 @@
 //! Not here: the files and their formats (`quorate_store`).
 
 use super::snapshot::passphrase;
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use quorate_cluster::{ClusterId, EtcdError, MemberCondition, Observation};
 use quorate_module::args::Args;
 use quorate_observe::EtcdCall;
@@ -77,7 +77,10 @@ pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
 
     // Older snapshots expire only when the new one is sound, and in a place that lasts.
     file::remove_parts(&backup.all.folder, name);
-    let (from, facts) = Box::pin(backup.save_from_one(senders, &path)).await?;
+    let (mut from, mut facts) = Box::pin(backup.save_from_one(senders, &path)).await?;
+    if backup.retention.is_some() && !seen.commits() && session.args.nonempty("host").is_none() {
+        (from, facts) = Box::pin(backup.add_later_writes(&seen, &path, (from, facts))).await;
+    }
     if let Some(location) = rescue {
         backup.rescue(&path, &location, None)?;
     }
@@ -90,6 +93,15 @@ pub(super) async fn snapshot(call: &EtcdCall<'_>) -> Result<Dict, TaskFailure> {
         "removed" => removed.iter().map(|old| Value::from(old.display().to_string())).collect::<Value>(),
     });
     Ok(result)
+}
+
+fn is_of_cluster(store: &Store, saved: &Facts) -> bool {
+    store.cluster == ClusterId::new(0) || store.cluster.to_string() == saved.cluster
+}
+
+/// The store that is furthest, if it has later writes than a snapshot.
+fn newer_store<'a>(stores: &'a [Store], saved: &Facts) -> Option<&'a Store> {
+    stores.iter().filter(|store| store.revision > saved.revision).max_by_key(|store| store.revision)
 }
 
 /// What one call saves, and where.
@@ -202,6 +214,54 @@ impl<'a> Backup<'a> {
         }
     }
 
+    /// Without a quorum, the member that has sent the snapshot may lack confirmed writes. Replaces it with the store of a member
+    /// that does not answer, if that is further, and reports what may still be missing.
+    async fn add_later_writes(
+        &self,
+        seen: &Observation,
+        path: &Path,
+        mut saved: (String, Facts),
+    ) -> (String, Facts) {
+        let context = EtcdContext::of(self.session.call);
+        let answers = |host: &String| {
+            seen.members.iter().any(|it| it.host.as_ref() == Some(host) && it.status.is_some())
+        };
+        let hosts = self.session.cluster.spec.members.iter().map(|it| &it.host).filter(|host| !answers(host));
+        let find = async |host: &String| {
+            if !inventory::runtime_of(&context, host).has_host() {
+                return (host.clone(), None);
+            }
+            let found = Store::find_with_log(&context, host, &inventory::data(&context.scope(host))).await;
+            (host.clone(), found.ok().flatten().filter(|store| is_of_cluster(store, &saved.1)))
+        };
+        let found = join_all(hosts.map(find)).await;
+
+        let stores: Vec<Store> = found.iter().filter_map(|(_, store)| store.clone()).collect();
+        if let Some(newest) = newer_store(&stores, &saved.1) {
+            match newest.save(&context, path, &self.format, saved.1.clone()).await {
+                Ok(facts) => saved = (newest.host.clone(), facts),
+                Err(why) => self.warn(why),
+            }
+        }
+
+        let may_have_more =
+            |store: Option<&Store>| store.is_none_or(|it| it.revision.max(it.logged.1) > saved.1.revision);
+        let doubtful: Vec<&str> = found
+            .iter()
+            .filter(|(_, store)| may_have_more(store.as_ref()))
+            .map(|(host, _)| &**host)
+            .collect();
+        if !doubtful.is_empty() {
+            self.warn(format!(
+                "cluster {} has no quorum, and the snapshot may lack confirmed writes of {}. It has the data of {}",
+                self.session.cluster.name(),
+                doubtful.join(", "),
+                saved.0
+            ));
+        }
+        saved
+    }
+
     /// Gives the snapshot the writes that these members have taken before they stopped.
     async fn complete(&self, stopped: &[String]) -> Result<Dict, TaskFailure> {
         let context = EtcdContext::of(self.session.call);
@@ -211,13 +271,9 @@ impl<'a> Backup<'a> {
         let find =
             async |host: &String| Store::find(&context, host, &inventory::data(&context.scope(host))).await;
         let stores = try_join_all(stopped.iter().map(find)).await.map_err(TaskFailure::action)?;
-        let is_later = |store: &Store| {
-            let is_of_other_cluster =
-                store.cluster != ClusterId::new(0) && store.cluster.to_string() != saved.cluster;
-            store.revision > saved.revision && !is_of_other_cluster
-        };
-        let Some(newest) = stores.into_iter().flatten().filter(is_later).max_by_key(|store| store.revision)
-        else {
+        let stores: Vec<Store> =
+            stores.into_iter().flatten().filter(|it| is_of_cluster(it, &saved)).collect();
+        let Some(newest) = newer_store(&stores, &saved) else {
             return Ok(dict! {"changed" => false, "revision" => saved.revision});
         };
 
@@ -228,7 +284,7 @@ impl<'a> Backup<'a> {
             self.rescue(self.dest, &location, Some(&incomplete))?;
         }
         // The task that has saved the snapshot has reported the change.
-        Ok(dict! {"changed" => false, "revision" => facts.revision, "from" => newest.host})
+        Ok(dict! {"changed" => false, "revision" => facts.revision, "from" => &newest.host})
     }
 
     /// Copies a snapshot out of a folder that ends with the job.
