@@ -4,7 +4,7 @@
 #   ./etcd-restore.yml -e etcd_snapshot=FILE -e etcd_restore=CLUSTER     restore the whole cluster from this snapshot
 #   … -e etcd_restore_bare=true                                          FILE is a copy of a stopped member's
 #                                                                        member/snap/db, which has no hash
-#   … -e etcd_restore_token=NAME                                         restore the same file once more
+#   … -e etcd_restore_token=NAME                                         begin again, instead of finishing an interrupted restore
 #
 # Every write since the snapshot is lost. The new data directories are created beside the old ones before any member stops; the
 # old ones are renamed, not deleted. The cluster gets a new ID, so that members of the old cluster cannot join it. Its revision
@@ -17,6 +17,7 @@
   become: true
   any_errors_fatal: true
   vars:
+    quorate_locks: false    # the planner takes the lock, once the steps are confirmed
     # The path may be relative to the current folder or to the inventory's.
     etcd_restore_source: "{{ [etcd_snapshot, inventory_dir ~ '/' ~ etcd_snapshot] | select('exists') | first | default(etcd_snapshot) }}"
     etcd_restore_file: "{{ etcd_file.src }}"    # after a download from the off-site location
@@ -92,3 +93,13 @@
 
 - ansible.builtin.import_playbook: etcd-verify.yml
   when: groups['etcd_clients_due'] is defined and etcd_restore | default('') == etcd_cluster
+
+- name: etcd-restore record the end
+  hosts: etcd
+  gather_facts: false
+  become: true
+  tasks:
+    - ansible.builtin.import_role:
+        name: etcd
+        tasks_from: steps/restore/done
+      when: groups['etcd_clients_due'] is defined and etcd_restore | default('') == etcd_cluster

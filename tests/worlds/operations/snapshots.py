@@ -121,8 +121,9 @@ def restore_only_a_whole_file(site: Site, operator: Operator) -> None:
     expect(value_of(site, "/late"), "a restore that was not confirmed has changed the data")
     operator.obey(offered.removesuffix(" --yes").replace("quorate", "quorate --yes", 1))
     expect(not value_of(site, "/late"), "a later write is still there")
-    operator.again(restoring(site, "s.db"))
-    expect("WRITES SINCE THEN ARE KEPT" in operator.printed, "the second run does not say that it has restored nothing")
+    must(site.ask("put /late yes"))
+    operator.request(restoring(site, "s.db"))
+    expect(not value_of(site, "/late"), "the second restore has kept a later write")
 
 
 @operation(1, needs=THREE_ALONE)
@@ -192,7 +193,7 @@ def restore_again_and_again(site: Site, operator: Operator) -> None:
             f"timeout 10 {site.etcdctl(site.client)} watch /late --rev {seen + 1} 2>&1 | grep compacted",
         )
         expect(damage != "true" or all_else() == before, f"this was:\n{before}\nand is:\n{all_else()}")
-    operator.again(restoring(site, "first.db"))
+    operator.again(restoring(site, f"first.db -e etcd_restore_token=t{seen}"))
     # only the owner knows the rights of a directory that was gone
     site.run(site.hosts, "read group mode </root/rights; chgrp $group $DATA; chmod $mode $DATA")
 

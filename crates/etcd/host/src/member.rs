@@ -262,6 +262,9 @@ pub struct Mark {
     pub token: String,
     /// The revision of the data now.
     pub revision: Option<i64>,
+    /// The restore has passed its last check.
+    #[serde(default)]
+    pub is_finished: bool,
 }
 
 /// The alarms that are recorded in a store. A member raises them again when it starts.

@@ -271,9 +271,10 @@ pub(crate) fn has_files_of_start(prefix: &str) -> Option<bool> {
 fn restore_mark(data: &Path) -> Option<Mark> {
     let mark =
         std::fs::read_to_string(data.join(".restored")).ok().filter(|_| data.join("member").is_dir())?;
-    let (snapshot, token) = mark.trim().split_once(' ')?;
+    let (snapshot, token) = mark.lines().next()?.trim().split_once(' ')?;
+    let is_finished = mark.lines().skip(1).any(|line| line == "finished");
     let revision = revision::read(&data.join("member/snap/db")).ok();
-    Some(Mark { snapshot: snapshot.to_owned(), token: token.to_owned(), revision })
+    Some(Mark { snapshot: snapshot.to_owned(), token: token.to_owned(), revision, is_finished })
 }
 
 fn age(path: &Path) -> Option<Duration> {

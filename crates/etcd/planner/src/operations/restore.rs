@@ -195,8 +195,6 @@ impl<'a> State<'a> {
         Ok(self.progress_with(request, request.new_token.clone()))
     }
 
-    /// The token with which most hosts have data of this snapshot: what one host has must not cost the cluster its writes.
-    /// Of two that are equally common, the one whose data is not in place yet is the later one.
     /// Checks that the data which this run has prepared still exists, beside the old data or in its place.
     fn check_staged_data(&self, progress: &Progress<'_>) -> Planned {
         let was_staged = |host: &Host<'_>| {
@@ -214,6 +212,9 @@ impl<'a> State<'a> {
         if gone.is_empty() { Ok(()) } else { Err(RestoreRefusal::Gone(gone).into()) }
     }
 
+    /// The token with which most hosts have data of this snapshot: what one host has must not cost the cluster its writes.
+    /// Of two that are equally common, the one whose data is not in place yet is the later one.
+    /// A restore that has finished wherever its data is in place is not continued.
     fn earlier_token(&self, request: &Restore) -> Option<String> {
         let mut counts: BTreeMap<&String, (usize, bool)> = BTreeMap::new();
         for facts in self.hosts.iter().filter_map(|host| host.facts) {
@@ -225,6 +226,11 @@ impl<'a> State<'a> {
                 (*hosts, *is_staged) = (*hosts + 1, *is_staged || Some(token) == beside);
             }
         }
+        counts.retain(|token, _| {
+            let marks = self.hosts.iter().filter_map(|host| host.facts?.restored.as_ref());
+            let mut own = marks.filter(|mark| mark.token == **token).peekable();
+            own.peek().is_none() || !own.all(|mark| mark.is_finished)
+        });
         counts.into_iter().max_by_key(|(_, weight)| *weight).map(|(token, _)| token.clone())
     }
 

@@ -35,6 +35,11 @@ impl World {
                 self.evidence.may_lack_hosts = true;
                 self.evidence.keeps_absent_members = true;
             }
+            ("finish-restore", _) => {
+                for host in hosts {
+                    self.hosts[host].disk.as_mut().unwrap().is_restore_finished = true;
+                }
+            }
             ("lose-staged", []) => self.loses_staged = true,
             ("misspell-cluster", []) => self.is_misnamed = true,
             ("confirm-removals", []) => self.confirms_removals = true,

@@ -60,6 +60,8 @@ pub(crate) struct Disk {
     /// The snapshot and the token of the restore that has created it, and how far that has raised its revision.
     pub(crate) restored: Option<(String, String)>,
     pub(crate) raised: i64,
+    /// The last task of that restore has run, which comes after the planner's steps and the update of the clients.
+    pub(crate) is_restore_finished: bool,
 }
 
 impl Disk {

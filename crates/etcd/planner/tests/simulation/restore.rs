@@ -21,7 +21,8 @@ impl Disk {
 
     pub(crate) fn mark(&self) -> Option<Mark> {
         let (snapshot, token) = self.restored.clone()?;
-        Some(Mark { snapshot, token, revision: (!self.damaged).then(|| self.revision()) })
+        let revision = (!self.damaged).then(|| self.revision());
+        Some(Mark { snapshot, token, revision, is_finished: self.is_restore_finished })
     }
 }
 
