@@ -23,3 +23,19 @@
           {{ inventory_hostname }}: etcd {{ etcd_version }} does not start with the member's settings and a copy of its data: {{ etcd_trial.refusal | default('') }}.
           Its packages were not installed. Correct that, and run this command again
         quiet: true
+
+- when: etcd_tries_release | default(false) and ansible_check_mode and etcd_debs | length == 0
+  block:
+    - name: Get the version in the present lists of packages
+      etcd_release_facts:
+        candidate: "{{ etcd_do.upgrade.candidate }}"
+      register: etcd_candidate
+
+    - name: Report what a plan cannot know
+      ansible.builtin.debug:
+        msg: >-
+          WARNING: it is unknown whether {{ inventory_hostname }} can get etcd {{ etcd_version }}: its lists of packages have
+          {{ etcd_candidate.offered or 'no version' }}. The run updates them, and fails if they still lack it
+      vars:
+        quorate_summary: true
+      when: not (etcd_candidate.offered ~ '.').startswith(etcd_version ~ '.')

@@ -14,9 +14,6 @@ use std::sync::{Mutex, PoisonError};
 /// The exit status of a command that has done its work, but has lost a result.
 pub const NOT_DELIVERED: u8 = 9;
 
-/// The statuses after which a script reads the result: done, and changes are pending.
-const DELIVERED: [u8; 2] = [0, 10];
-
 /// The first error of each place.
 static LOST: Mutex<BTreeMap<&'static str, String>> = Mutex::new(BTreeMap::new());
 
@@ -32,19 +29,15 @@ pub fn note(place: &'static str, written: &io::Result<()>) {
 /// The status with which a command that returns `status` will exit, unless a later write fails.
 pub fn foreseen(status: u8) -> u8 {
     let has_lost = !LOST.lock().unwrap_or_else(PoisonError::into_inner).is_empty();
-    if has_lost && DELIVERED.contains(&status) { NOT_DELIVERED } else { status }
+    if has_lost && status == 0 { NOT_DELIVERED } else { status }
 }
 
-/// Reports what was lost, and returns the exit status for a command that has returned `status`. The status of another
-/// failure stays.
+/// Reports what was lost, and returns the exit status for a command that has returned `status`. Any other status than 0
+/// stays, since the work is not done then.
 pub fn exit_status(status: ExitCode) -> ExitCode {
     let lost = std::mem::take(&mut *LOST.lock().unwrap_or_else(PoisonError::into_inner));
     for (place, why) in &lost {
         crate::display::err(&format!("error: cannot write {place} on the controller: {why}"));
     }
-    if !lost.is_empty() && DELIVERED.map(ExitCode::from).contains(&status) {
-        NOT_DELIVERED.into()
-    } else {
-        status
-    }
+    if !lost.is_empty() && status == ExitCode::SUCCESS { NOT_DELIVERED.into() } else { status }
 }
