@@ -26,15 +26,6 @@
           request: add
           hosts: "{{ ansible_play_hosts_all }}"
 
-    # With -t, only the tagged tasks of the role etcd run on the host.
-    - name: Run the selected tasks of the role etcd
-      ansible.builtin.include_role:
-        name: etcd
-      vars:
-        etcd_init: existing
-      when: "'all' not in ansible_run_tags"
-      tags: always
-
 - ansible.builtin.import_playbook: etcd-clients.yml
 
 - ansible.builtin.import_playbook: etcd-stale.yml

@@ -14,6 +14,8 @@
   hosts: etcd
   gather_facts: false
   become: true
+  vars:
+    quorate_locks: false
   tasks:
     - ansible.builtin.import_role:
         name: etcd

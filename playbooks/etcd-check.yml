@@ -8,6 +8,8 @@
   hosts: etcd
   gather_facts: false
   become: true
+  vars:
+    quorate_locks: false
   tasks:
     - ansible.builtin.import_role:
         name: etcd
@@ -19,6 +21,7 @@
   become: true
   ignore_unreachable: true
   vars:
+    quorate_locks: false
     quorate_beyond_limit: true
   tasks:
     - ansible.builtin.import_role:

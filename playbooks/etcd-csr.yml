@@ -12,6 +12,7 @@
   become: true
   any_errors_fatal: true
   vars:
+    quorate_locks: false
     pki_request_only: true
   tasks:
     - name: Check that an external CA signs the certificates
@@ -54,6 +55,7 @@
   become: true
   any_errors_fatal: true
   vars:
+    quorate_locks: false
     pki_request_only: true
   tasks:
     - ansible.builtin.import_role:
@@ -65,6 +67,7 @@
   gather_facts: false
   become: true
   vars:
+    quorate_locks: false
     pki_request_only: true
   tasks:
     - ansible.builtin.import_role:

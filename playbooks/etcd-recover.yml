@@ -16,6 +16,8 @@
   gather_facts: false
   become: true
   any_errors_fatal: true
+  vars:
+    quorate_locks: false    # the planner takes the lock, once the steps are confirmed
   tasks:
     - ansible.builtin.import_role:
         name: etcd

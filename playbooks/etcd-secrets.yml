@@ -10,6 +10,7 @@
   become: true
   ignore_unreachable: true
   vars:
+    quorate_locks: false
     quorate_beyond_limit: true
   tasks:
     - name: Check that the controller has the keys and passwords that are in use

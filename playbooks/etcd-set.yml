@@ -9,6 +9,7 @@
   become: true
   any_errors_fatal: true
   vars:
+    quorate_locks: "{{ etcd_set | default('') | string == etcd_cluster | default('') | string }}"
     quorate_drained: refuse
   roles:
     - etcd_set

@@ -11,6 +11,7 @@
   become: true
   ignore_unreachable: true
   vars:
+    quorate_locks: false
     quorate_drained: spare
     quorate_beyond_limit: true
   tasks:
@@ -26,6 +27,7 @@
   become: true
   ignore_unreachable: true
   vars:
+    quorate_locks: false
     quorate_beyond_limit: true
   tasks:
     - ansible.builtin.import_role:

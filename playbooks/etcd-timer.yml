@@ -11,6 +11,8 @@
 - name: etcd-timer
   hosts: etcd
   gather_facts: false
+  vars:
+    quorate_locks: false
   tasks:
     - ansible.builtin.import_role:
         name: etcd_backup

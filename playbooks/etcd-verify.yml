@@ -11,6 +11,7 @@
   gather_facts: false
   become: true
   vars:
+    quorate_locks: false
     quorate_drained: include
   tasks:
     - ansible.builtin.import_role:

@@ -16,6 +16,7 @@ use super::refusal::Refusals;
 use super::{outcome, status};
 use clap::Parser;
 use quorate_journal::forecast::{ExpectedStatus, Forecast, Plan, PlanItem, PlannedCall};
+use quorate_observe::context::refusal::WOULD_REFUSE;
 use quorate_observe::preview::Preview;
 use quorate_playbook::program::TagFilter;
 use quorate_report::record::{HostResult, RunRecord, TaskRecord};
@@ -98,6 +99,7 @@ fn plan(args: &Args, preview: &Arc<Preview>) -> Result<u8, CommandError> {
         let plays = common::plays(&project, &path)?;
         books.push(Playbook { path: name.clone(), plays });
     }
+    super::play::selection::check(&project, &books, (&words.0, &words.1), None)?;
     super::play::refuse_mistakes_in(
         &project,
         &books,
@@ -130,6 +132,9 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
     let DryRun { recording, items, quorum, summary, status: failed, unapplied, .. } = dry;
     let record = recording.record();
     let is_shipped = is_shipped(&args.playbooks);
+    // The planner decides for shipped playbooks, whose later steps the guard sees only with the present cluster.
+    let is_refused = !is_shipped && record.warnings.iter().any(|text| text.starts_with(WOULD_REFUSE));
+    let failed = if is_refused && failed == status::DONE { status::REFUSED } else { failed };
     let detail = match (args.brief || args.as_shell, args.shape.verbose) {
         (true, _) => Detail::Brief,
         (_, 0) => Detail::Folded(paths(&items)),
@@ -139,6 +144,7 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
     let tasks = PlannedTasks::of(&record, &detail, if is_shipped { &[] } else { &items });
     let failures = match &summary.failures[..] {
         all @ [_, ..] if is_shipped && args.shape.verbose == 0 => format!("\n{}\n", all.join("\n")),
+        _ if is_refused => failures(&record) + "\n  ✗ the guard would refuse a task; the warnings say why\n",
         _ => failures(&record),
     };
     let is_short = is_shipped && failed == 0 && args.shape.verbose == 0 && summary.only_creates();
@@ -155,7 +161,7 @@ fn print(args: &Args, project: &Project, dry: DryRun) -> Result<u8, CommandError
         return Ok(failed);
     }
     if args.json {
-        outcome::print_plan(&json(&record, &summary, &tasks, &unapplied));
+        outcome::print_plan(&json(&record, &summary, &tasks, &unapplied, is_refused));
     } else {
         display::out(text().trim_end());
         if !quorum.is_empty() && !is_short {
@@ -478,7 +484,13 @@ fn show(run: &RunRecord, body: &str, tasks: &PlannedTasks, failures: &str) -> St
 }
 
 /// The plan as a JSON document.
-fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks, not_applied: &[String]) -> String {
+fn json(
+    run: &RunRecord,
+    summary: &Summary,
+    tasks: &PlannedTasks,
+    not_applied: &[String],
+    is_refused: bool,
+) -> String {
     #[derive(serde::Serialize)]
     struct Document<'a> {
         format: u32,
@@ -494,7 +506,7 @@ fn json(run: &RunRecord, summary: &Summary, tasks: &PlannedTasks, not_applied: &
         warnings: &'a [String],
     }
     let outcome = match tasks.count() {
-        _ if run.recap.values().any(quorate_report::Counts::is_bad) => "fails",
+        _ if is_refused || run.recap.values().any(quorate_report::Counts::is_bad) => "fails",
         0 => "unchanged",
         _ => "changes",
     };

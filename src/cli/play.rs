@@ -3,7 +3,9 @@
 pub(super) mod closing;
 mod job;
 mod losses;
+mod parent;
 pub(super) mod resume;
+pub(super) mod selection;
 mod usage;
 
 use super::common::{self, CommonArgs, Project, Subject};
@@ -125,6 +127,7 @@ pub fn main(args: &[String], ansible: bool) -> u8 {
     if args.version {
         return super::print_version(name);
     }
+    parent::watch();
     run_args(&mut args, ansible)
 }
 
@@ -202,6 +205,9 @@ fn run_args(args: &mut PlayArgs, ansible: bool) -> u8 {
 
 /// Adds the tags of the settings to those of the command line. Only under Ansible's names do they widen `--tags`.
 fn configured_tags(args: &mut PlayArgs, ansible: bool) -> Result<(), CommandError> {
+    if selection::are_operations(&args.playbooks) {
+        return Ok(());
+    }
     let cwd = std::env::current_dir().map_err(|e| CommandError::start(e.to_string()))?;
     let settings = quorate_playbook::settings::Settings::load(&quorate_playbook::environment, &cwd)?;
     for (given, name) in [(&mut args.tags, "TAGS_RUN"), (&mut args.skip_tags, "TAGS_SKIP")] {
@@ -282,7 +288,15 @@ fn play(
         }
         return Ok((status::DONE, Vec::new()));
     }
+    let tags = (filter_words(&args.tags), filter_words(&args.skip_tags));
+    selection::check(&project, &books, (&tags.0, &tags.1), args.start_at_task.as_deref())?;
     refuse_mistakes(args, &project, &books, ansible)?;
+    // again at the end: a file may be edited while the playbook runs, and tasks include others
+    let report_inputs = || {
+        parent::report_inputs(&project, &args.shape)
+            .map_err(|error| CommandError::start(format!("cannot report the files that were read: {error}")))
+    };
+    report_inputs()?;
     if args.list_hosts || args.list_tasks || args.list_tags {
         let listed = list(args, &project, &books, &filter);
         project.forget(books);
@@ -308,6 +322,7 @@ fn play(
         run_to_end(args, &project, (&books, &first), filter, started, ansible).await
     });
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
+    report_inputs()?;
     code
 }
 

@@ -47,7 +47,7 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
     let mut names = common::names(&project.shared.extra);
     names.retain(|name| (is_ours || !project.shared.options.ansible_mode) && !is_of_a_tool(name));
     names.retain(|name| !expressions::reads(project, books, name));
-    if !names.is_empty() && books.iter().all(is_operation) {
+    if !names.is_empty() && books.iter().all(|book| is_operation(&book.path)) {
         let settings = super::schema::role_variables();
         names.retain(|name| !settings.contains(name));
     }
@@ -61,10 +61,10 @@ pub(super) fn record(project: &Project, books: &[Playbook], tags: &[String], fla
 
 /// Whether it is the playbook of a command such as `restore`. Each variable of the roles is right there: the command reads some
 /// itself, such as those for S3, and none was needed to keep the run small. `etcd.yml` purges whatever its tags and variables select.
-fn is_operation(book: &Playbook) -> bool {
+pub(super) fn is_operation(playbook: &str) -> bool {
     let has_its_name =
         |path: &Path| shipped::playbooks().any(|name| name != "etcd.yml" && path.ends_with(name));
-    super::play::locate(&book.path, false)
+    super::play::locate(playbook, false)
         .is_ok_and(|path| has_its_name(&path) && quorate_inventory::is_for_quorate(&path))
 }
 

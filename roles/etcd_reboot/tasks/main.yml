@@ -20,6 +20,7 @@
     cluster: "{{ etcd_reboots.turns[0].clusters[0].name }}"
     file: "{{ etcd_reboot_playbook }}"
     hosts: "{{ etcd_reboots.turns | map(attribute='host') | list }}"
+  register: etcd_playable
   when: etcd_reboot_playbook != '' and etcd_reboots.turns != []
   run_once: true
 

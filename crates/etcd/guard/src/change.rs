@@ -123,10 +123,7 @@ impl Guard {
     ) {
         let claims = self.claims(&self.cluster_lock(cluster.name()));
         if let Err(why) = quorate_cluster::check_step(step, seen, &claims, &cluster.policy, Instant::now()) {
-            let facts = why.facts().join("\n  ");
-            let text =
-                format!("in a run without --check the guard would refuse [{}]: {why}\n  {facts}", why.code());
-            call.run.emit(Event::Warning(text));
+            call.run.emit(Event::Warning(RefusedStep::new(&why, None).check_mode_text()));
         }
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** if the lease of this run's lock may have expired, the lock is acquired again before the next step. If
 //! the holder is a process on this machine that no longer exists, its lock is removed. For any other holder, the run
-//! waits until it releases the lock or the lease expires.
+//! waits until it releases the lock or the lease expires. A playbook that the holder has started works under its lock.
 //!
 //! Without a quorum, and while an alarm is raised, there is no lock. The steps that are possible then are started manually, and show first what they
 //! will do.
@@ -14,9 +14,9 @@ use super::{Guard, GuardRequest, POLL_INTERVAL};
 use quorate_cluster::error::Answer;
 use quorate_cluster::lock::{EtcdLock, LockError, evict};
 use quorate_cluster::{Access, Endpoint, EtcdError, Observation};
-use quorate_observe::EtcdCall;
 use quorate_observe::context::refusal::RefusedStep;
 use quorate_observe::lock::{KEY, RELEASE_TIMEOUT, endpoints, identity, is_dead};
+use quorate_observe::{EtcdCall, parent};
 use quorate_report::Event;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -38,25 +38,45 @@ impl Guard {
         endpoints: &[Endpoint],
         seen: &Observation,
     ) -> Result<(), RefusedStep> {
-        self.notes.begin(call, seen.members.iter().filter_map(|it| it.host.clone()).collect()).await;
-        let skips = self.memory.skips_writes(cluster);
-        if skips || !seen.commits() || !seen.alarms.is_empty() {
-            return Ok(()); // no lease can be created there
-        }
-        match self.take(call, cluster, KEY, access, endpoints, TRANSIENT_TIMEOUT).await {
+        let taken = if self.can_store_lock(cluster, seen) {
+            self.take(call, cluster, KEY, access, endpoints, TRANSIENT_TIMEOUT).await
+        } else {
+            Ok(false)
+        };
+        match taken {
             // There can be no lock, for example because authentication is on and there is no login. That must not
             // prevent a repair; the guard still checks each step.
             Err(error) if is_impossible(&error) => {
                 let text = format!("cluster \"{cluster}\" is not locked against other runs: {error}");
                 call.run.emit(Event::Verbose(1, text));
-                Ok(())
             }
-            taken => taken.map(drop).map_err(|error| refusal(cluster, KEY, &error)),
+            Err(error) => return Err(refusal(cluster, KEY, &error)),
+            Ok(_) => {}
         }
+        self.notes.begin(call, seen.members.iter().filter_map(|it| it.host.clone()).collect()).await;
+        Ok(())
+    }
+
+    fn can_store_lock(&self, cluster: &str, seen: &Observation) -> bool {
+        !self.memory.skips_writes(cluster) && seen.commits() && seen.alarms.is_empty()
+    }
+
+    /// Tries once to acquire the cluster's lock. Returns whether members that answer reads have not stored it, and not said why.
+    pub(super) async fn fails_to_write(
+        &self,
+        call: &EtcdCall<'_>,
+        cluster: &str,
+        access: &Access,
+        endpoints: &[Endpoint],
+        seen: &Observation,
+    ) -> bool {
+        self.can_store_lock(cluster, seen)
+            && (self.try_to_take(call, cluster, KEY, access, endpoints).await)
+                .is_err_and(|error| matches!(error, LockError::Etcd(_)) && !is_impossible(&error))
     }
 
     /// Whether this run holds the cluster's lock, and its lease is valid.
-    async fn has_run_lock(&self, cluster: &str) -> bool {
+    pub(super) async fn has_run_lock(&self, cluster: &str) -> bool {
         let locks = self.locks.lock().await;
         locks.get(&(cluster.to_owned(), KEY.to_owned())).is_some_and(|lock| !lock.is_lost())
     }
@@ -84,51 +104,58 @@ impl Guard {
         endpoints: &[Endpoint],
         patience: Duration,
     ) -> Result<bool, LockError> {
-        let place = (cluster.to_owned(), key.to_owned());
-        let mut locks = self.locks.lock().await;
-        match locks.get(&place) {
-            Some(lock) if !lock.is_lost() => {
-                lock.continue_with(access);
-                return Ok(false);
-            }
-            Some(_) => {
-                locks.remove(&place);
-            }
-            None => {}
-        }
-        let owner_text = identity();
         let began = Instant::now();
         let mut announced = false;
         loop {
-            let error = match EtcdLock::take(endpoints, access, key, &owner_text, TTL).await {
-                Ok(lock) => {
-                    locks.insert(place, lock);
-                    return Ok(true);
-                }
-                Err(error) => error,
+            let error = match self.try_to_take(call, cluster, key, access, endpoints).await {
+                Err(error) if !is_impossible(&error) => error,
+                ended => return ended,
             };
-            if is_impossible(&error) {
-                return Err(error);
+            if !announced {
+                announced = true;
+                let text = format!("{}: waits for the lock of cluster \"{cluster}\": {error}", call.host);
+                call.run.emit(Event::Warning(text));
             }
-            if let LockError::Held { owner } = &error
-                && is_dead(owner)
-            {
-                let text = format!("cluster \"{cluster}\": the run that held its lock has ended ({owner})");
-                call.run.emit(Event::Verbose(1, text));
-                let _evicted = evict(endpoints, access, key, owner).await;
-                tokio::time::sleep(POLL_INTERVAL / 5).await;
-            } else {
-                if !announced {
-                    announced = true;
-                    let text = format!("{}: waits for the lock of cluster \"{cluster}\": {error}", call.host);
-                    call.run.emit(Event::Warning(text));
-                }
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
+            tokio::time::sleep(POLL_INTERVAL).await;
             if began.elapsed() >= patience || call.run.is_interrupted() {
                 return Err(error);
             }
         }
+    }
+
+    async fn try_to_take(
+        &self,
+        call: &EtcdCall<'_>,
+        cluster: &str,
+        key: &str,
+        access: &Access,
+        endpoints: &[Endpoint],
+    ) -> Result<bool, LockError> {
+        let place = (cluster.to_owned(), key.to_owned());
+        let mut locks = self.locks.lock().await;
+        if let Some(lock) = locks.get(&place).filter(|lock| !lock.is_lost()) {
+            lock.continue_with(access);
+            return Ok(false);
+        }
+        locks.remove(&place);
+
+        let own = identity();
+        let lock = match EtcdLock::take(endpoints, access, key, &own, TTL).await {
+            // A lease that this run has given up for lost may last longer, as after an election.
+            Err(LockError::Held { owner }) if is_dead(&owner) || owner == own => {
+                if owner != own {
+                    let text =
+                        format!("cluster \"{cluster}\": the run that held its lock has ended ({owner})");
+                    call.run.emit(Event::Verbose(1, text));
+                }
+                let _evicted = evict(endpoints, access, key, &owner).await;
+                EtcdLock::take(endpoints, access, key, &own, TTL).await?
+            }
+            Err(LockError::Held { owner }) if parent::identity() == Some(owner.as_str()) => return Ok(false),
+            taken => taken?,
+        };
+        locks.insert(place, lock);
+        Ok(true)
     }
 
     /// Releases a lock. Returns whether this run had it.
@@ -195,7 +222,5 @@ fn refusal(cluster: &str, key: &str, error: &LockError) -> RefusedStep {
             (format!("cannot get the lock of cluster \"{cluster}\""), format!("lock {key}: {error}"))
         }
     };
-    let text =
-        format!("refused[locked]: {message}\n  {fact}\n  {}", quorate_observe::context::refusal::UNCHANGED);
-    RefusedStep { text, message: format!("{message}: {fact}"), code: "locked".into(), facts: vec![fact] }
+    RefusedStep::of("locked", format!("{message}: {fact}"), Vec::new())
 }

@@ -23,7 +23,8 @@ mod identity;
 mod interest;
 mod last_copy;
 pub mod lease;
-pub mod notes;
+mod notes;
+mod operation;
 mod paths;
 mod pods;
 mod probation;
@@ -82,7 +83,8 @@ pub struct Guard {
     memory: Arc<Memory>,
     shared: Arc<GuardState>,
     locks: lease::Locks,
-    pub notes: notes::RunNotes,
+    notes: notes::RunNotes,
+    entries: tokio::sync::Mutex<operation::Answers>,
     groups: group::HostGroups,
     undeclared: undeclared::Undeclared,
     databases: database::Databases,
@@ -156,6 +158,11 @@ impl Guard {
 
     /// Checks whether the step may run now. Waits for the lock of the cluster, and for temporary reasons to end.
     pub async fn check_step(&self, call: &ActionCall<'_>) -> Result<Option<Permit>, RefusedStep> {
+        if operation::concerns(call) {
+            Box::pin(self.enter(&EtcdCall { action: call, memory: &self.memory })).await?;
+        }
+        quorate_observe::parent::note_source(call);
+
         let (detected, actions) = (recognise::detected(call), database::actions(call));
         self.note_pause(call);
         if detected.is_empty() && actions.is_empty() {

@@ -36,6 +36,12 @@ pub struct Drain {
     pub witnesses: Vec<String>,
     /// `reboot --playbook` has drained it, and brings it back when it continues.
     pub is_for_playbook: bool,
+    /// The run of that command, as the lock of a cluster names it. A run that continues takes the drain over.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub owner: String,
+    /// A digest of that run's playbook, of the files that it imports, of the inventory, and of the extra variables.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub inputs: String,
 }
 
 /// The records on one host.
@@ -60,7 +66,9 @@ impl Drain {
 
         let copy = |of: &'a Drains| of.copies.iter().find(|it| it.host == host);
         let latest = answers.values().filter_map(copy).max_by_key(|it| it.since)?;
-        let agrees = |witness| answers.get(witness).map_or(answer.is_none(), |it| copy(it) == Some(latest));
+        // one that was off when another run took the drain over still has the former owner
+        let has_copy = |of| copy(of).is_some_and(|it| (it.since, &it.by) == (latest.since, &latest.by));
+        let agrees = |witness| answers.get(witness).map_or(answer.is_none(), has_copy);
         let is_heard = latest.witnesses.iter().any(|witness| answers.contains_key(witness));
         (is_heard && latest.witnesses.iter().all(agrees)).then_some(latest)
     }
@@ -74,7 +82,7 @@ impl fmt::Display for Drain {
             return write!(f, "is drained, and {RECORD} there does not say by whom");
         };
         let purpose = if self.is_for_playbook {
-            " for a playbook that has not ended well (the same `reboot --playbook` continues)"
+            " for `reboot --playbook` (if that run has ended, the same command continues it)"
         } else {
             ""
         };

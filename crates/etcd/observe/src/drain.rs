@@ -67,7 +67,7 @@ impl Known {
     }
 
     /// What a host has answered.
-    pub(crate) fn records(&self, host: &str) -> Option<Drains> {
+    pub fn records(&self, host: &str) -> Option<Drains> {
         self.state().answers.get(host).cloned()
     }
 
@@ -94,7 +94,7 @@ async fn ask_once(context: &EtcdContext, hosts: &[String]) {
 }
 
 /// The members and the hosts of the clients of a cluster.
-pub(crate) fn hosts_of(context: &EtcdContext, cluster: &Cluster) -> Vec<String> {
+pub fn hosts_of(context: &EtcdContext, cluster: &Cluster) -> Vec<String> {
     let members = cluster.spec.members.iter().map(|it| it.host.clone());
     members.chain(clients::hosts(context, cluster.name())).collect()
 }

@@ -112,13 +112,16 @@ fn run_name(context: &EtcdContext) -> String {
     format!("`{}` by {}", command.join(" "), lock::shown(&lock::identity()))
 }
 
+/// Whether runs are noted on a host.
+pub fn has_journal(context: &EtcdContext, host: &str) -> bool {
+    let runtime = inventory::runtime_of(context, host);
+    runtime.has_host() && runtime != Runtime::Process
+}
+
 /// Writes a line about this run to the journals of these hosts, as far as it is logged in there. A failure changes nothing.
 pub async fn note_run(context: &EtcdContext, hosts: &[String], lead: &str) {
     let line = format!("{lead}{}", run_name(context));
-    let is_open = |host: &&String| {
-        let runtime = inventory::runtime_of(context, host);
-        runtime.has_host() && runtime != Runtime::Process && context.run.pool.running(host).is_some()
-    };
+    let is_open = |host: &&String| has_journal(context, host) && context.run.pool.running(host).is_some();
     let write = |host| script::run(context, host, r#"logger -t "$1""#, &[TAG], &line);
     let all = join_all(hosts.iter().filter(is_open).map(|host| write(host)));
     let _written = tokio::time::timeout(lock::RELEASE_TIMEOUT, all).await;

@@ -13,6 +13,7 @@ pub mod inventory;
 pub mod lock;
 pub mod memory;
 pub mod ownership;
+pub mod parent;
 pub mod patroni;
 pub mod pigsty;
 pub mod pods;

@@ -22,11 +22,12 @@ pub async fn other_run(reach: &ClusterConnections, seen: &Observation) -> Option
         client.get(KEY.as_bytes(), ReadConsistency::Linearizable).await.ok()?
     };
     let owner = quorate_store::key_text(&tokio::time::timeout(RELEASE_TIMEOUT, read).await.ok()??.value);
-    (owner != identity() && !is_dead(&owner)).then(|| shown(&owner).to_owned())
+    let is_own = owner == identity() || crate::parent::identity() == Some(owner.as_str());
+    (!is_own && !is_dead(&owner)).then(|| shown(&owner).to_owned())
 }
 
 /// An owner without the part that is meant for [`is_dead`].
-pub(crate) fn shown(owner: &str) -> &str {
+pub fn shown(owner: &str) -> &str {
     owner.rsplit_once(" [").map_or(owner, |(words, _)| words)
 }
 
@@ -93,15 +94,23 @@ fn start_time(pid: u32) -> Option<String> {
     fields.nth(18).map(str::to_owned)
 }
 
+/// The machine, the process and its start time in an [`identity`].
+fn parts(owner: &str) -> Option<(&str, u32, &str)> {
+    let mut parts = owner.rsplit_once('[')?.1.strip_suffix(']')?.rsplitn(3, '/');
+    let (start, pid, place) = (parts.next()?, parts.next()?, parts.next()?);
+    Some((place, pid.parse().ok()?, start))
+}
+
+/// The process in an [`identity`].
+pub fn process_of(owner: &str) -> Option<u32> {
+    parts(owner).map(|(_, pid, _)| pid)
+}
+
 /// Whether the owner was a process on this machine that no longer exists.
 pub fn is_dead(owner: &str) -> bool {
-    let token = owner.rsplit_once('[').and_then(|(_, token)| token.strip_suffix(']'));
-    let mut parts = token.unwrap_or_default().rsplitn(3, '/');
-    let (Some(start), Some(pid), Some(place)) = (parts.next(), parts.next(), parts.next()) else {
-        return false;
-    };
-    let Ok(pid) = pid.parse::<u32>() else { return false };
-    !start.is_empty() && machine().as_deref() == Some(place) && start_time(pid).as_deref() != Some(start)
+    parts(owner).is_some_and(|(place, pid, start)| {
+        !start.is_empty() && machine().as_deref() == Some(place) && start_time(pid).as_deref() != Some(start)
+    })
 }
 
 #[cfg(test)]

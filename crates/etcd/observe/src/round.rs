@@ -1,6 +1,7 @@
 //! The hosts that have had their turn in a `restart` or a `reboot` which has not ended, so that the same command continues.
 //!
-//! **Invariant:** a record that is missing, old or unreadable only lets a host have its turn again.
+//! **Invariant:** a record that is missing, old or unreadable only lets a host have its turn again. So does one whose
+//! playbook has read a file that has changed since.
 
 use sha2::{Digest as _, Sha256};
 use std::path::PathBuf;
@@ -9,8 +10,16 @@ use std::time::Duration;
 /// After so long without a turn, the same command is a new wish.
 const LIFETIME: Duration = Duration::from_hours(24);
 
-/// A file in the user's state folder, with one host in each line.
+/// How the line with the digest of a round's work begins.
+const WORK: &str = "work ";
+
+/// A file in the user's state folder. Each line has a host, the digest of the work, or the path and the digest of an input as JSON.
 pub struct Round(String);
+
+/// The paths and digests in these lines.
+pub fn inputs(text: &str) -> Vec<(String, String)> {
+    text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+}
 
 impl Round {
     /// The round that has all of these: its operation, the IDs of its clusters, its hosts, and what it does there.
@@ -19,7 +28,7 @@ impl Round {
     }
 
     /// The round with this [`name`](Self::name).
-    pub(crate) fn named(name: &str) -> Self {
+    pub fn named(name: &str) -> Self {
         Self(name.replace(|c: char| !c.is_ascii_hexdigit(), ""))
     }
 
@@ -31,16 +40,36 @@ impl Round {
         quorate_journal::state_folder().join("rounds").join(&self.0)
     }
 
-    pub fn done(&self) -> Vec<String> {
+    /// The lines of a record that is still valid.
+    fn lines(&self) -> Vec<String> {
         let age = self.path().metadata().ok().and_then(|file| file.modified().ok()?.elapsed().ok());
         let text = age.filter(|age| *age < LIFETIME).and_then(|_| std::fs::read_to_string(self.path()).ok());
-        text.unwrap_or_default().lines().map(str::to_owned).collect()
+        let text = text.unwrap_or_default();
+        let is_valid = quorate_journal::changed(&inputs(&text)).is_empty();
+        text.lines().filter(|_| is_valid).map(str::to_owned).collect()
     }
 
-    /// Records that these hosts have passed their checks.
-    pub fn note(&self, hosts: &[String]) {
-        let (path, mut done) = (self.path(), self.done());
-        done.extend_from_slice(hosts);
+    pub fn done(&self) -> Vec<String> {
+        self.lines().into_iter().filter(|line| !line.starts_with(WORK) && inputs(line).is_empty()).collect()
+    }
+
+    /// The same, if they have had this work. Other work begins the round again, so that a return to the first skips no host.
+    pub(crate) fn done_with(&self, work: &str, is_check: bool) -> Vec<String> {
+        let line = format!("{WORK}{}", Self::of(&[work]).0);
+        if self.lines().contains(&line) {
+            return self.done();
+        }
+        if !is_check {
+            self.end();
+            self.note(&[line]);
+        }
+        Vec::new()
+    }
+
+    /// Records the hosts that have passed their checks, or the lines of the [`inputs`] of their playbook.
+    pub fn note(&self, lines: &[String]) {
+        let (path, mut done) = (self.path(), self.lines());
+        done.extend_from_slice(lines);
         done.sort();
         done.dedup();
 

@@ -63,8 +63,10 @@ enum Question {
     Begin,
     /// Checks that the user's playbook in this `file` can run on these hosts.
     Playable { file: String, hosts: Vec<String> },
-    /// Runs it on the task's host, which has these `clusters`.
-    Playbook { file: String, clusters: Vec<String> },
+    /// Runs it on the task's host, as its turn in this `round`.
+    Playbook { file: String, round: String },
+    /// Checks that this host is still drained for the run.
+    Drained(patch::OwnDrain),
     /// The `turns` in which the members on these hosts are defragmented.
     Defrag { hosts: Vec<String> },
     /// The `turns` in which they restart with new files. With `show`, these are not written yet.
@@ -108,7 +110,8 @@ async fn answer(
     let session = &mut EtcdSession::open(call).await?;
     match question {
         Question::Playable { file, hosts } => Box::pin(patch::check(call, &file, &hosts)).await,
-        Question::Playbook { file, clusters } => Box::pin(patch::run(call, guard, &file, &clusters)).await,
+        Question::Playbook { file, round } => Box::pin(patch::run(call, &file, &round)).await,
+        Question::Drained(own) => Box::pin(patch::check_drain(call, guard, &own)).await,
         Question::Verify { by_hand, purged } => verify::verify(session, guard, &purged, by_hand).await,
         Question::Served { worked, earlier } => {
             Box::pin(served::plan(session, guard, worked, &earlier)).await

@@ -32,8 +32,8 @@ pub enum Request {
     Reboot { hosts: Vec<String>, playbook: Option<String> },
     /// Records that the task's host has had its turn in this `round`.
     Rebooted { round: String, is_last: bool },
-    /// The one turn in which a host is drained.
-    Drain { hosts: Vec<String>, for_playbook: bool },
+    /// The one turn in which a host is drained; with `inputs`, for the playbook that has this digest.
+    Drain { hosts: Vec<String>, inputs: Option<String> },
     /// The `turns` in which these hosts come back.
     Undrain { hosts: Vec<String> },
     /// The `steps` of the role `etcd_auth` that prepare authentication on these hosts.
@@ -121,8 +121,8 @@ async fn answer(call: &EtcdCall<'_>, request: Request) -> Result<Dict, TaskFailu
             }
             Vec::new()
         }
-        Request::Drain { hosts, for_playbook } => {
-            return Box::pin(turns::drain(context, call.scope, &hosts, for_playbook)).await;
+        Request::Drain { hosts, inputs } => {
+            return Box::pin(turns::drain(context, call.scope, &hosts, inputs.as_deref())).await;
         }
         Request::Undrain { hosts } => return Box::pin(turns::undrain(context, call.scope, &hosts)).await,
         Request::Auth { hosts } => return auth::prepare(&mut open().await?, hosts).await,

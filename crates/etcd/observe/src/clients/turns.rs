@@ -9,7 +9,7 @@ use crate::facts::{self, Patience};
 use crate::reach::ClusterConnections;
 use crate::round::Round;
 use crate::session::PAUSE;
-use crate::{advice, inventory, lock};
+use crate::{advice, inventory, lock, parent};
 use quorate_host::Runtime;
 use quorate_host::drain::{self, Drain};
 use quorate_planner::clients::{Clients, Owner, operations};
@@ -110,8 +110,9 @@ impl Concerned {
     }
 }
 
-/// What the role needs to take a host out and to bring it back. `drain` is the record that it has, or gets.
-fn turn(context: &EtcdContext, all: &[Concerned], host: &String, for_playbook: bool) -> Value {
+/// What the role needs to take a host out and to bring it back. `drain` is the record that it has, or gets for a playbook
+/// with these `inputs`.
+fn turn(context: &EtcdContext, all: &[Concerned], host: &String, inputs: Option<&str>) -> Value {
     let own = || all.iter().filter(|it| it.hosts.contains(host));
     let cluster = |it: &Concerned| {
         let patronis = it.patronis();
@@ -137,10 +138,13 @@ fn turn(context: &EtcdContext, all: &[Concerned], host: &String, for_playbook: b
         format: drain::FORMAT,
         by: lock::user(),
         since: jiff::Timestamp::now().as_second(),
-        is_for_playbook: for_playbook,
+        is_for_playbook: inputs.is_some(),
         ..Drain::default()
     });
     host.clone_into(&mut record.host);
+    if let Some(inputs) = inputs.filter(|_| record.is_for_playbook) {
+        (record.owner, record.inputs) = (lock::identity(), inputs.to_owned());
+    }
     let stopped = own().filter_map(|it| it.inspected.drained.get(host)).flat_map(|(_, off)| off);
     for instance in own().flat_map(|it| it.inspected.instances()).chain(stopped).filter(|it| it.host == *host)
     {
@@ -173,7 +177,7 @@ pub(super) async fn drain(
     context: &EtcdContext,
     scope: &TaskScope,
     hosts: &[String],
-    for_playbook: bool,
+    inputs: Option<&str>,
 ) -> Result<Dict, TaskFailure> {
     let [host] = hosts else {
         return Err(refused(format!(
@@ -191,7 +195,7 @@ pub(super) async fn drain(
     for concerned in &all {
         concerned.check_drain(context, scope, host).await.map_err(cannot)?;
     }
-    Ok(dict! {"turns" => Value::list(vec![turn(context, &all, host, for_playbook)])})
+    Ok(dict! {"turns" => Value::list(vec![turn(context, &all, host, inputs)])})
 }
 
 /// `request: undrain`. It needs no quorum, since that may be why the hosts are wanted back.
@@ -214,7 +218,7 @@ pub(super) async fn undrain(
             forecast.record_return(host);
         }
     }
-    Ok(dict! {"turns" => hosts.iter().map(|host| turn(context, &all, host, false)).collect::<Value>()})
+    Ok(dict! {"turns" => hosts.iter().map(|host| turn(context, &all, host, None)).collect::<Value>()})
 }
 
 /// `request: reboot`. If the run `continues`, its turns only end those that an earlier run has begun, and it has to ask again.
@@ -227,14 +231,18 @@ pub(super) async fn reboot(
     let cannot = |why: String| refused(format!("cannot reboot: {why}"));
     let text = playbook
         .map(|file| std::fs::read_to_string(file).map_err(|error| cannot(format!("{file}: {error}"))));
-    let text = text.transpose()?.unwrap_or_default();
+    let text = text.transpose()?;
     let all = Concerned::all(context, &hosts).await;
 
     let ids = all.iter().map(|it| it.facts.cluster.id.map_or_default(|id| id.to_string()));
     let always = flag(scope, "etcd_reboot_always").to_string();
-    let round = Round::of(&["reboot", &ids.collect::<String>(), &hosts.join(","), &text, &always]);
+    let kind = if text.is_some() { "playbook" } else { "" };
+    let round = Round::of(&["reboot", &ids.collect::<String>(), &hosts.join(","), kind, &always]);
     let mut report = leave_out_other_clients(context, &mut hosts, &all).map_err(cannot)?;
-    let done = round.done();
+    let done = match text {
+        Some(text) => round.done_with(&(text + &parent::digest(&context.run.shared, &[])), context.is_check),
+        None => round.done(),
+    };
     hosts.retain(|host| !done.contains(host));
     report.extend(Round::continuation(&done));
 
@@ -267,7 +275,7 @@ pub(super) async fn reboot(
     let leaders: Vec<String> = all.iter().filter_map(|it| it.leader.clone()).collect();
     operations::reboot_order(&mut hosts, &clients, &leaders);
     Ok(dict! {
-        "turns" => hosts.iter().map(|host| turn(context, &all, host, true)).collect::<Value>(),
+        "turns" => hosts.iter().map(|host| turn(context, &all, host, None)).collect::<Value>(),
         "report" => list(&report), "round" => round.name(), "continues" => continues,
     })
 }

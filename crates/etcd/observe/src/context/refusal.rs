@@ -20,6 +20,9 @@ pub struct RefusedStep {
 /// The last line of a refusal.
 pub const UNCHANGED: &str = "nothing was changed";
 
+/// How the warning about a refusal begins in check mode.
+pub const WOULD_REFUSE: &str = "in a run without --check the guard would refuse";
+
 impl RefusedStep {
     pub fn new(why: &quorate_cluster::Refusal, trouble: Option<&str>) -> Self {
         let mut facts = why.facts();
@@ -50,10 +53,7 @@ impl RefusedStep {
     /// The text of the warning in check mode.
     pub fn check_mode_text(&self) -> String {
         let facts = self.facts.join("\n  ");
-        format!(
-            "in a run without --check the guard would refuse [{}]: {}\n  {facts}",
-            self.code, self.message
-        )
+        format!("{WOULD_REFUSE} [{}]: {}\n  {facts}", self.code, self.message)
     }
 
     /// The warning about a refusal that `--override-guard=quorum` has overridden. It has no advice, because the user

@@ -314,12 +314,16 @@ impl Progress {
         Box::pin(take_precautions(session, asked, &situation.facts, &plan)).await?;
 
         preparation.describe(&mut plan);
+        let seen = is_untouched.then(|| situation.seen.clone());
         self.keep(situation, &preparation, &plan);
 
         let is_carried_out = plan.confirm.is_none() && !is_dry(session) && !asked.only_shows();
         if is_carried_out && !plan.steps.is_empty() {
             removal::announce(session.call, &plan, &mut self.announced).await?;
-            guard.notes.begin(session.call, on.to_vec()).await;
+            // A restore and a recovery have no lock before this: it is a write, which their previews would count as lost.
+            if let Some(seen) = seen {
+                acquire_lock(session, guard, &seen).await?;
+            }
             let are_facts_outdated = Box::pin(preparation.apply(session, &plan)).await?;
             if are_facts_outdated {
                 self.collected = None;
@@ -378,19 +382,14 @@ impl Progress {
         guard: &Guard,
         patience: Patience,
     ) -> Result<(Facts, Observation), TaskFailure> {
-        let (call, context) = (session.call, EtcdContext::of(session.call));
+        let context = EtcdContext::of(session.call);
         let (facts, seen) = facts::collect(&context, &session.cluster, &mut session.reach, patience).await;
         let may_wait = self.operation.is_none() && !is_dry(session) && !asked.only_shows();
         if !may_wait || lock::other_run(&session.reach, &seen).await.is_none() {
             return Ok((facts, seen));
         }
 
-        let (name, endpoints) = (session.cluster.name(), session.endpoints(&seen));
-        let locked = guard.acquire_run_lock(call, name, &session.reach.access, &endpoints, &seen).await;
-        locked.map_err(|refused| {
-            call.memory.record_refusal();
-            refused.reported(&EtcdContext::of(call))
-        })?;
+        acquire_lock(session, guard, &seen).await?;
         Ok(facts::collect(&context, &session.cluster, &mut session.reach, patience).await)
     }
 
@@ -477,6 +476,19 @@ impl Answer {
             _ => step.name(),
         };
     }
+}
+
+async fn acquire_lock(
+    session: &EtcdSession<'_>,
+    guard: &Guard,
+    seen: &Observation,
+) -> Result<(), TaskFailure> {
+    let (name, endpoints) = (session.cluster.name(), session.endpoints(seen));
+    let locked = guard.acquire_run_lock(session.call, name, &session.reach.access, &endpoints, seen).await;
+    locked.map_err(|refused| {
+        session.call.memory.record_refusal();
+        session.refused(refused)
+    })
 }
 
 /// The restart of the members on these hosts.

@@ -1,11 +1,13 @@
 //! `etcd_plan` with `request: playbook`: runs the user's playbook on a host that is drained.
 //!
-//! **Invariant:** the run gives its locks up meanwhile, since the guard of that playbook may need them. The drain keeps other runs
-//! from taking a second host.
+//! **Invariant:** the run keeps its locks meanwhile. A playbook may take hours, and a cluster without a quorum has no lock, so the
+//! host's record is read again before each step that needs the host to be out of service.
 
 use super::child::{Child, asks_for_password};
 use quorate_guard::Guard;
-use quorate_observe::{EtcdCall, lock};
+use quorate_observe::context::cluster::EtcdContext;
+use quorate_observe::round::{self, Round};
+use quorate_observe::{EtcdCall, drain, lock, parent};
 use quorate_report::Event;
 use quorate_run::FailureCause;
 use quorate_run::task::TaskFailure;
@@ -16,12 +18,12 @@ use tokio::process::Command;
 
 fn command(call: &EtcdCall<'_>, child: &Child, file: &str, hosts: &str) -> Result<Command, String> {
     let (shared, path) = (&call.run.shared, std::path::absolute(file).map_err(|error| error.to_string())?);
-    let mut command = child.command(shared, &path, &shared.options.sources, &Dict::new())?;
+    let mut command = child.command(shared, &path, &shared.options.sources)?;
     command.args(["--limit", hosts]);
     Ok(command)
 }
 
-/// Checks that the playbook can be read, and that each of these hosts is in one of its plays.
+/// Checks that the playbook can be read, and that each of these hosts is in one of its plays. Returns the digest of its `inputs`.
 pub(super) async fn check(call: &EtcdCall<'_>, file: &str, hosts: &[String]) -> Result<Dict, TaskFailure> {
     let refuse = |why| {
         TaskFailure::action(format!("{file} {why}. Nothing was changed")).because(FailureCause::Refused)
@@ -31,7 +33,7 @@ pub(super) async fn check(call: &EtcdCall<'_>, file: &str, hosts: &[String]) -> 
         return Err(refuse(format!("runs without a terminal, so it {why}")));
     }
 
-    let child = Child::new().map_err(cannot_start)?;
+    let child = Child::new(&call.run.shared, &Dict::new()).map_err(cannot_start)?;
     let listed = command(call, &child, file, &hosts.join(","))
         .map_err(cannot_start)?
         .arg("--list-hosts")
@@ -47,31 +49,70 @@ pub(super) async fn check(call: &EtcdCall<'_>, file: &str, hosts: &[String]) -> 
         Some(host) => {
             Err(refuse(format!("has no play for {host}: correct its `hosts`, or name the hosts to patch")))
         }
-        None => Ok(dict! {"changed" => false}),
+        None => {
+            let files = round::inputs(&child.inputs().map_err(cannot_start)?);
+            Ok(dict! {"changed" => false, "inputs" => parent::digest(&call.run.shared, &files)})
+        }
     }
 }
 
-/// Runs it on the task's host, and shows its output. `clusters` are those of that host.
-pub(super) async fn run(
+/// The drain that a run needs to find on the host of a task.
+#[derive(serde::Deserialize)]
+pub(super) struct OwnDrain {
+    /// The digest of the playbook.
+    inputs: String,
+    /// The user has drained the host before the run.
+    is_by_hand: bool,
+}
+
+/// Checks that the run has its locks, and that the task's host still has this drain.
+pub(super) async fn check_drain(
     call: &EtcdCall<'_>,
     guard: &Guard,
-    file: &str,
-    clusters: &[String],
+    own: &OwnDrain,
 ) -> Result<Dict, TaskFailure> {
-    for cluster in clusters {
-        // otherwise its lease expires
-        let _released = guard.unlock(cluster, lock::KEY).await;
+    if call.check {
+        return Ok(dict! {"changed" => false});
     }
+    let (context, host) = (EtcdContext::of(call), &**call.host);
+    guard.lock_again(call).await.map_err(|refusal| refusal.reported(&context))?;
 
+    drain::ask(&context, &[host]).await;
+    let state = match call.memory.drains.records(host).map(|records| records.own) {
+        None => "does not say whether it is still drained".to_owned(),
+        Some(None) => "is no longer drained".to_owned(),
+        Some(Some(it)) if own.is_by_hand && !it.is_for_playbook => return Ok(dict! {"changed" => false}),
+        Some(Some(it)) if it.owner == lock::identity() && it.inputs == own.inputs => {
+            return Ok(dict! {"changed" => false});
+        }
+        Some(Some(it)) => {
+            let owner = if it.owner.is_empty() { &it.by } else { lock::shown(&it.owner) };
+            format!("is now drained by another run ({})", quorate_host::excerpt::printable(owner))
+        }
+    };
+    Err(TaskFailure::action(format!(
+        "{host} {state}, so this run leaves it alone. Once no other run works on it, run the same command again"
+    ))
+    .because(FailureCause::Refused))
+}
+
+/// Runs the playbook on the task's host, shows its output, and notes in the `round` which files it has read.
+pub(super) async fn run(call: &EtcdCall<'_>, file: &str, round: &str) -> Result<Dict, TaskFailure> {
     let ended = async {
-        let child = Child::new()?;
+        let child = Child::new(&call.run.shared, &Dict::new())?;
         let mut command = command(call, &child, file, call.host)?;
         command.args(call.check.then_some("--check")).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().map_err(|error| error.to_string())?;
         tokio::join!(show(call, process.stdout.take()), show(call, process.stderr.take()));
 
         let status = process.wait().await.map_err(|error| error.to_string())?;
-        if status.success() { Ok(()) } else { Err(status.to_string()) }
+        if !status.success() {
+            return Err(status.to_string());
+        }
+        if !call.check {
+            Round::named(round).note(&child.inputs()?.lines().map(str::to_owned).collect::<Vec<_>>());
+        }
+        Ok(())
     };
     let host = call.host;
     let state = if call.check { "would stay" } else { "stays" };

@@ -1,12 +1,13 @@
 //! Runs one line of Pigsty's playbooks, and reads what it has done.
 
-use crate::plan::child::Child;
+use crate::plan::child::{Child, yaml};
 use quorate_observe::context::cluster::EtcdContext;
 use quorate_observe::pigsty::{Checkout, Line};
 use quorate_playbook::secrets::STARS;
 use quorate_value::{Dict, Value, dict};
 use quorate_vars::SharedVars;
 use std::fmt;
+use std::os::unix::fs::PermissionsExt as _;
 
 /// A line with its hosts.
 pub(super) struct Playbook {
@@ -45,19 +46,24 @@ impl Playbook {
     /// The error says why it has failed.
     pub(super) async fn run(&self, context: &EtcdContext, is_preview: bool) -> Result<Outcome, String> {
         let shared = &context.run.shared;
-        let child = Child::new()?;
-        let events = child.path("events.jsonl");
+        let private = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir();
+        let folder = private.map_err(|error| format!("cannot create a temporary folder: {error}"))?;
+        let events = folder.path().join("events.jsonl");
 
         let reading = self.checkout.generation.reading.iter().copied().map(Value::from);
         let sources = if self.without.is_empty() {
             shared.options.sources.clone()
         } else {
-            vec![child.write("inventory.yml", self.inventory(shared)?)?]
+            let path = folder.path().join("inventory.yml").display().to_string();
+            let written = std::fs::write(&path, yaml(self.inventory(shared)?)?);
+            written.map_err(|error| format!("cannot write {path}: {error}"))?;
+            vec![path]
         };
 
         let (name, options) = self.line;
         let more = dict! {"quorate_reading" => reading.collect::<Value>()};
-        let mut command = child.command(shared, &self.checkout.folder.join(name), &sources, &more)?;
+        let child = Child::new(shared, &more)?;
+        let mut command = child.command(shared, &self.checkout.folder.join(name), &sources)?;
         command
             .args(options)
             .args(["--limit", &self.hosts.join(","), "--diff", "--no-journal", "--events"])
