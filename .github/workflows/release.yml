@@ -28,7 +28,7 @@ jobs:
       - name: Install the compilers
         run: |
           sudo apt-get update
-          sudo apt-get install --yes protobuf-compiler libprotobuf-dev gcc-aarch64-linux-gnu zip
+          sudo apt-get install --yes protobuf-compiler libprotobuf-dev gcc-aarch64-linux-gnu libc6-dev zip
           rustup toolchain install
           rustup target add aarch64-unknown-linux-gnu
       - run: packaging/release
