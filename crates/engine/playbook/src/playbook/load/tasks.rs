@@ -62,6 +62,7 @@ impl Loader {
                 }
                 "vars" => task.vars = Arc::new(self.read_vars(&entry.value, "Task")?),
                 "args" => extra_args = Some(&entry.value),
+                "loop" if value().is_null() => {}
                 "loop" => {
                     self.check_single_loop(task, entry)?;
                     task.looped = Some(Loop {
