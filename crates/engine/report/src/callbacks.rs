@@ -8,7 +8,8 @@ use super::{Event, EventSink, Recap, ReportedResult, Status, display};
 use crate::program::{Step, StepId};
 use indexmap::IndexMap;
 use quorate_playbook::settings::Settings;
-use quorate_value::{Dict, JsonStyle, Value, dict, source_of, str_of};
+use quorate_value::{Dict, JsonStyle, Key, Value, dict, source_of, str_of};
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -160,7 +161,24 @@ impl JsonCallback {
             "stats" => Value::dict(stats),
         };
         let style = JsonStyle { indent: Some(4), sort_keys: true, ascii: true, compact: false };
-        display::event_out(&style.write(&Value::dict(whole)));
+        display::masked_out(&style.write(&with_masked_parts(&Value::dict(whole))));
+    }
+}
+
+/// Masks each string, key and number by itself. In the text of a document, a mask could reach over several of them.
+fn with_masked_parts(value: &Value) -> Value {
+    let masked = |text: &str| match crate::secrets::scrub_own(text) {
+        Cow::Owned(masked) if masked != text => Some(masked),
+        _ => None,
+    };
+    let key = |key: &Key| masked(&key.json_text()).map_or_else(|| key.clone(), Key::from);
+    match value {
+        Value::List(items) => items.iter().map(with_masked_parts).collect(),
+        Value::Dict(entries) => {
+            Value::dict(entries.iter().map(|(name, entry)| (key(name), with_masked_parts(entry))).collect())
+        }
+        Value::Null | Value::Bool(_) => value.clone(),
+        _ => masked(&str_of(value)).map_or_else(|| value.clone(), Value::from),
     }
 }
 

@@ -212,7 +212,12 @@ pub fn out_with_secrets(text: &str) {
 
 /// Prints a line about an event. Secrets from hosts are masked already, by [`Event::sanitize`](super::Event::sanitize).
 pub(crate) fn event_out(text: &str) {
-    let text = &*displayable(&crate::secrets::scrub_own(text)).into_owned();
+    masked_out(&crate::secrets::scrub_own(text));
+}
+
+/// Prints text in which all secrets are masked already.
+pub(crate) fn masked_out(text: &str) {
+    let text = &*displayable(text);
     line(text);
     log(text);
 }
