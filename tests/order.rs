@@ -1,7 +1,7 @@
 //! Results never depend on which host is faster: what ansible-core's linear strategy shows to a task is what it reads.
 //!
 //! Three hosts, one of them slow. All are this machine behind a stand-in for a container engine, so that each has a
-//! helper of its own and runs ahead of the others wherever the program lets it.
+//! helper of its own and gets tasks ahead of their turn.
 
 use std::fmt::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -200,9 +200,9 @@ fn play_hosts_are_those_left_at_the_task() {
     }
 }
 
-/// Names that lead to one machine see each other's files as if they took turns.
+/// Hosts see what the others have written to a folder that they share, also if their names do not show that.
 #[test]
-fn names_of_one_machine_take_turns() {
+fn hosts_see_the_earlier_tasks_of_all_in_a_shared_folder() {
     let play = |dir: &Path| {
         let dir = dir.display();
         format!(
@@ -213,6 +213,7 @@ fn names_of_one_machine_take_turns() {
     let same = "h1 ansible_host=box\nh2 ansible_host=box\nh3 ansible_host=box\n[all:vars]\nansible_connection=docker\nansible_python_interpreter=/usr/bin/python3\n";
     for inventory in [
         same,
+        &same.replace(" ansible_host=box", ""),
         "h1\nh2\nh3\n[all:vars]\nansible_connection=local\nansible_python_interpreter=/usr/bin/python3\n",
     ] {
         let place = Place::new(inventory);

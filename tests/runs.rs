@@ -47,6 +47,7 @@ impl Far<'_> {
             title: String::new(),
             files: vec![
                 ("play.yml".into(), with_home(&play)),
+                ("date.j2".into(), "{% if template_run_date %}a{% endif %}".into()),
                 ("library/ping".into(), "#!/bin/sh\necho '{\"ansible_facts\": {\"ends\": true}}'\n".into()),
             ],
             args: "--forks 5".into(),
@@ -59,6 +60,7 @@ impl Far<'_> {
             ("XDG_CACHE_HOME", cache.to_str().unwrap()),
             ("LINK_LOG", log.to_str().unwrap()),
             ("LINK_DELAY", "0.1"),
+            ("LINK_CUTS", home.path().to_str().unwrap()),
             ("LINK_HOLD", if jobs.is_empty() { "0" } else { jobs }),
             ("QUORATE_BATCH", if jobs.is_empty() { "off" } else { "on" }),
         ];
@@ -80,7 +82,7 @@ impl Far<'_> {
     }
 }
 
-/// Tasks between two barriers, and the items of a loop, cost one round trip together.
+/// Tasks and items that change nothing cost one round trip together.
 #[test]
 fn many_tasks_are_one_round_trip() {
     let safe = [
@@ -93,26 +95,26 @@ fn many_tasks_are_one_round_trip() {
     ];
     let task = |i: usize| {
         format!(
-            "  - {{file: {{path: HOME/{i}, state: touch}}, register: seen{i}, {}}}\n",
+            "  - {{file: {{path: HOME, state: directory}}, register: seen{i}, {}}}\n",
             safe[i % safe.len()]
         )
     };
     let tasks: String = (0..12).map(task).collect();
-    let looped = "  - command: echo {{ item }}\n    loop: '{{ range(12) | list }}'\n";
+    let looped = "  - stat: {path: '/{{ item }}'}\n    loop: '{{ range(12) | list }}'\n";
     assert_eq!((ONE_HOST.trips(&tasks, ""), ONE_HOST.trips(looped, "")), (12, 12));
     assert_eq!((ONE_HOST.trips(&tasks, "12"), ONE_HOST.trips(looped, "12")), (1, 1));
     // a task that reads what another registers waits for it, and only for it
-    let reads = tasks + "  - debug: {msg: '{{ seen3.dest }}'}\n  - stat: {path: '{{ seen3.dest }}'}\n";
+    let reads = tasks + "  - debug: {msg: '{{ seen3.path }}'}\n  - stat: {path: '{{ seen3.path }}'}\n";
     assert_eq!(ONE_HOST.trips(&reads, "12,1"), 2);
 }
 
 #[test]
 fn loops_and_skipped_tasks_need_no_round_trips_of_their_own() {
     let loops = "
-  - {file: {path: 'HOME/{{ inventory_hostname }}{{ item }}', state: touch}, loop: [1, 2, 3], notify: known}
+  - {file: {path: HOME, state: directory}, loop: [1, 2, 3], notify: known}
   - {file: {path: HOME/none, state: touch}, loop: []}
-  - {copy: {dest: 'HOME/{{ inventory_hostname }}{{ item }}', content: a}, loop: [4, 5, 6], when: item != 4}
-  - {file: {path: 'HOME/{{ inventory_hostname }}', state: touch}, loop: [7]}
+  - {find: {paths: HOME, patterns: '{{ item }}'}, loop: [a, b, c], when: item != 'a'}
+  - {stat: {path: HOME}, loop: [7]}
 ";
     assert_eq!((ONE_HOST.trips(loops, "6"), TWO_HOSTS.trips(loops, "6")), (1, 2));
 
@@ -127,14 +129,68 @@ fn loops_and_skipped_tasks_need_no_round_trips_of_their_own() {
 }
 
 #[test]
-fn one_host_needs_no_barriers() {
+fn each_change_waits_for_the_result_before_it() {
     let tasks = "  - command: 'true'\n  - {shell: 'true', any_errors_fatal: true}\n  - systemd: {name: web, state: restarted}\n";
-    assert_eq!(ONE_HOST.trips(tasks, "3"), 1);
-    assert_eq!(Far { head: "hosts: all\n  serial: 1", ..ONE_HOST }.trips(tasks, "3"), 2);
+    assert_eq!(ONE_HOST.trips(tasks, "1,2,1"), 3);
     assert_eq!(TWO_HOSTS.trips(tasks, "1,1,1"), 6);
 }
 
-/// Each task has a barrier, or conditions that may stop the host.
+#[test]
+fn a_host_that_is_cut_off_begins_no_further_change() {
+    let cut = "  - command: touch HOME/cut-h1\n";
+    let cases = [
+        format!("{cut}  - command: touch HOME/after\n"),
+        format!("{cut}  - file: {{path: HOME/after, state: directory}}\n"),
+        "  - {command: 'touch HOME/{{ item }}', loop: [cut-h1, after]}\n".to_owned(),
+    ];
+    for head in ["hosts: h1", "hosts: h1\n  strategy: free"] {
+        for tasks in &cases {
+            let (printed, _, files) = Far { head, tasks, ..ONE_HOST }.run();
+            assert!(printed.contains("unreachable=1"), "{printed}");
+            assert_eq!(files, ["cut-h1"], "{printed}");
+        }
+    }
+}
+
+#[test]
+fn jobs_that_only_read_are_sent_ahead() {
+    assert_eq!(ONE_HOST.trips("  - stat: {path: /}\n  - getent: {database: passwd, key: root}\n", "2"), 1);
+
+    let changes = "  - command: touch HOME/a\n  - file: {path: HOME/b, state: directory}\n".repeat(2);
+    let (printed, trips, files) =
+        Far { tasks: &changes, jobs: "4", command: "play --check", ..ONE_HOST }.run();
+    assert_eq!((trips, files.len()), (1, 0), "{printed}");
+}
+
+#[test]
+fn the_clock_and_files_are_read_at_the_turn_of_their_task() {
+    for read in ["now()", "'%s' | strftime", "lookup('file', 'play.yml') | length", "'/' is exists"] {
+        let tasks = format!("  - stat: {{path: /}}\n  - stat: {{path: \"/{{{{ {read} }}}}\"}}\n");
+        assert_eq!(ONE_HOST.trips(&tasks, "1,1"), 2, "{read}");
+    }
+    assert_eq!(ONE_HOST.trips(&"  - template: {src: date.j2, dest: HOME/a}\n".repeat(3), "1,1,1"), 3);
+}
+
+#[test]
+fn a_wait_of_one_host_discards_the_early_answers_of_another() {
+    for wait in [
+        "stat: {path: HOME/late}, register: late, until: late.stat.exists, retries: 60, delay: 1",
+        "wait_for: {path: HOME/late}",
+    ] {
+        let tasks = format!(
+            "
+  - shell: (sleep 1; touch HOME/late) >/dev/null 2>&1 &
+  - stat: {{path: /}}
+  - {{{wait}, when: inventory_hostname == 'h1'}}
+  - {{stat: {{path: HOME/late}}, register: seen}}
+  - assert: {{that: seen.stat.exists}}
+"
+        );
+        TWO_HOSTS.trips(&tasks, "1");
+    }
+}
+
+/// No task has anything to do.
 const SECOND_RUN: &str = "
   - systemd: {name: web, state: started}
   - {stat: {path: /}, register: top, failed_when: not top.stat.exists}
@@ -180,6 +236,27 @@ fn a_task_reads_what_a_command_has_written_to_the_controller() {
     ];
     for reader in readers {
         ONE_HOST.trips(&format!("  - shell: sleep 0.2; touch HOME/new\n  - {{{reader}}}\n"), "1");
+    }
+}
+
+#[test]
+fn a_source_is_read_again_after_a_module_has_written_it() {
+    let write = "copy: {content: '{{ item }}', dest: HOME/source, validate: 'sh -c \"sleep 0.2\" %s'}";
+    for read in [
+        "copy: {src: HOME/source, dest: HOME/copy}",
+        "template: {src: HOME/source, dest: HOME/copy}, loop: [1, 2]",
+    ] {
+        let tasks = format!(
+            "
+  - {{{write}, loop: [old]}}
+  - {{{read}}}
+  - {{{write}, loop: [new]}}
+  - {{{read}}}
+  - {{slurp: {{src: HOME/copy}}, register: copied}}
+  - assert: {{that: copied.content | b64decode == 'new'}}
+"
+        );
+        ONE_HOST.trips(&tasks, "1");
     }
 }
 

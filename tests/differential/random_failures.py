@@ -3,8 +3,8 @@
     target/oracle/bin/python tests/differential/random_failures.py PROGRAMS FIRST_SEED COUNT [--no-shrink]
 
 PROGRAMS is a folder with Quorate as `ansible-playbook`. Compared are the files of the hosts, and whether the run has failed. So a task
-that was sent ahead, and should not have run, shows even if no output names it. Commands also write to the other host and to the
-controller, so a task that has looked too early shows, too. A difference is shrunk; the exit status is 1 if there is one.
+that was sent ahead, and should not have run, shows even if no output names it. Tasks also write to the other host, to the
+controller and to a shared folder, read the clock, and cut their own link, so a task that was too early shows, too. A difference is shrunk; the exit status is 1 if there is one.
 Each host is a temporary folder. ansible-core calls its modules in its own processes, which is many times as fast.
 """
 
@@ -27,6 +27,7 @@ from random_projects import Engine, Entry, Project, ansible_core, files, import_
 HOSTS = ["h1", "h2"]
 HOME = "{{ playbook_dir }}/hosts/{{ inventory_hostname }}"
 OTHER_HOME = "{{ playbook_dir }}/hosts/{{ 'h2' if inventory_hostname == 'h1' else 'h1' }}"
+SHARED = "{{ playbook_dir }}/hosts/shared"
 # `bad` is true on the hosts on which a task fails. `nope` is undefined.
 ERROR = "bad and nope"
 TEMPLATE_ERROR = "{{ nope if bad else 1 }}"
@@ -173,6 +174,32 @@ class Generator:
         ]
         return [self.without_a_mark(), write, *self.dice.choice(reads)]
 
+    def slow_write(self, path: str, content: str, command: str = "true") -> Entry:
+        """A module that writes a file, after it has waited and then run a command."""
+        return {"copy": {"dest": path, "content": content, "validate": f"sh -c 'sleep 0.1; {command}' %s"}}
+
+    def shared_folder(self) -> list[Entry]:
+        """One host replaces a file in the shared folder. Then all read it, on the host or on the controller."""
+        self.count += 1
+        name = f"s{self.count}"
+        path, writer = f"{SHARED}/{name}", {"when": f"inventory_hostname == '{self.dice.choice(self.hosts)}'"}
+        read = {"copy": {"src": path, "dest": f"{HOME}/{name}", "remote_src": self.dice.random() < 0.5}}
+        first = {"copy": {"dest": path, "content": "old"}} | writer
+        return [first, read, self.without_a_mark(), self.slow_write(path, "new") | writer, read]
+
+    def clock(self) -> list[Entry]:
+        """A task notes when it ends, and the next one reads the clock. A file says which of the two times is the later one."""
+        self.count += 1
+        name = f"k{self.count}"
+        stamp = f"{{{{ playbook_dir }}}}/{name}-{{{{ inventory_hostname }}}}"
+        wait = self.dice.choice([{"shell": f"sleep 0.1; touch {stamp}"}, self.slow_write(f"{HOME}/{name}", name, f"touch {stamp}")])
+        read = {"set_fact": {"moment": "{{ now(utc=true, fmt='%Y-%m-%d %H:%M:%S.%f') }} UTC"}}
+        return [wait, read, {"shell": f"find {stamp} -newermt '{{{{ moment }}}}' -printf early > {HOME}/{name}-order"}]
+
+    def cut_link(self) -> list[Entry]:
+        """A command that succeeds on the host, after which that is unreachable."""
+        return [{"shell": "touch {{ playbook_dir }}/cut-{{ inventory_hostname }}", "when": "bad"}, self.mark()]
+
     def include(self, depth: int) -> Entry:
         tasks = self.entries(depth + 1)
         name = f"tasks{len(self.project)}.yml"
@@ -182,8 +209,10 @@ class Generator:
     def entries(self, depth: int) -> list[Entry]:
         def some() -> list[Entry]:
             kind = self.dice.random()
-            if depth > 1 or kind > 0.3:
+            if depth > 1 or kind > 0.42:
                 return [self.task()]
+            if kind > 0.3:
+                return self.dice.choices([self.clock, self.shared_folder, self.cut_link], [2, 0 if self.is_free else 2, 1])[0]()
             if kind > 0.18:
                 return [self.task()] if self.is_free else self.crossing()
             if kind > 0.12:
@@ -208,6 +237,7 @@ class Generator:
 
 def call_modules_in_place() -> None:
     """Makes ansible-core call a module's `main`, instead of packing it and starting a Python for it."""
+    from ansible.errors import AnsibleConnectionFailure
     from ansible.module_utils.testing import patch_module_args
     from ansible.plugins.action import ActionBase
 
@@ -220,6 +250,8 @@ def call_modules_in_place() -> None:
         with patch_module_args(json.loads(json.dumps(args))), contextlib.redirect_stdout(io.StringIO()) as printed:
             with contextlib.suppress(SystemExit):
                 module.main()
+        if Path(action._loader.get_basedir(), f"cut-{options['task_vars']['inventory_hostname']}").exists():
+            raise AnsibleConnectionFailure("the link is cut")
         result = json.loads(printed.getvalue())
         return {key: value for key, value in result.items() if key not in ("exception", "warnings", "deprecations")}
 
@@ -233,10 +265,10 @@ def outcome(engine: Engine, connection: str, project: Project) -> list[str]:
         inventory = "".join(f"{host} ansible_connection={connection}\n" for host in HOSTS)
         for path, text in {**files(project), "inventory": inventory}.items():
             (top / path).write_text(text)
-        for path in ("bin", *(f"hosts/{host}" for host in HOSTS)):
+        for path in ("bin", "hosts/shared", *(f"hosts/{host}" for host in HOSTS)):
             (top / path).mkdir(parents=True)
         (top / "bin/docker").symlink_to(Path(__file__).resolve().with_name("slow_link.py"))
-        link = {"LINK_LOG": f"{folder}/link", "LINK_DELAY": "0.02"} if connection == "docker" else {}
+        link = {"LINK_LOG": f"{folder}/link", "LINK_DELAY": "0.02", "LINK_CUTS": folder} if connection == "docker" else {}
         status = engine(["ansible-playbook", "-i", "inventory", "play.yml"], folder, output.fileno(), link)
         # a helper may still run a job that the controller has not waited for
         with open(top / "link", "a") as log:

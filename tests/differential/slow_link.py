@@ -6,6 +6,7 @@ LINK_LOG    a file that gets a line for each round trip: it begins with the firs
 LINK_DELAY  the seconds that each result is on its way.
 LINK_HOLD   the expected number of jobs in each round trip, such as `1,12`. Their results are not delivered until all of them have
             arrived. So a count does not depend on the machine's speed.
+LINK_CUTS   a folder. Once it has the file `cut-HOST`, nothing from that host arrives any more. Its helper notices that only later.
 """
 
 import fcntl
@@ -23,10 +24,13 @@ from typing import IO
 JOB, RESULT = 0, 1
 # If the jobs for LINK_HOLD never come, the results are delivered after these seconds, and the count shows it.
 PATIENCE = 60
+# the seconds until both ends notice that the link is cut
+TIMEOUT = 0.3
 
 log = open(os.environ["LINK_LOG"], "a", buffering=1)
 fcntl.flock(log, fcntl.LOCK_SH)
 helper = subprocess.Popen(sys.argv[sys.argv.index("sh") :], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+cut = os.path.join(os.environ.get("LINK_CUTS", os.devnull), "cut-" + sys.argv[sys.argv.index("sh") - 1])
 has_started, has_job = threading.Event(), threading.Condition()
 ends_of_trips = list(itertools.accumulate(int(jobs) for jobs in os.environ.get("LINK_HOLD", "0").split(",")))
 replies: queue.Queue[tuple[float, bytes]] = queue.Queue()
@@ -68,6 +72,9 @@ def has_all_jobs_of_trip() -> bool:
 
 def read_replies() -> None:
     for frame in frames(helper.stdout):
+        if os.path.exists(cut):
+            time.sleep(TIMEOUT)
+            os._exit(255)
         replies.put((time.monotonic() + float(os.environ.get("LINK_DELAY", 0)), frame))
     replies.put((0, b""))
 

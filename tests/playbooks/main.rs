@@ -1,7 +1,7 @@
 //! Small playbooks, compared as text with what ansible-core 2.19 prints. Each case is two tests.
 //!
 //! `ansible::FILE::TITLE`: the output is what ansible-core prints. `order::FILE::TITLE`: on hosts that have a helper, the
-//! output is the same with tasks sent ahead as with every barrier of the linear strategy.
+//! output is the same with tasks sent ahead as without.
 //!
 //! In: `tests/differential/playbooks/*.txt`. `gen_playbooks.py` writes some of them; others, such as `examples.txt`, are
 //! edited by hand. A case begins with `== TITLE`;
@@ -87,25 +87,19 @@ fn as_recorded(case: &Case) -> Result<(), Failed> {
     }
 }
 
-/// With each task after the end of the one before it and every barrier of the linear strategy, and with tasks sent ahead
-/// while one host is slow.
+/// With each task after the end of the one before it, and with tasks sent ahead while one host is slow.
 fn same_in_any_order(case: &Case) -> Result<(), Failed> {
     let programs = common::programs();
     let hosts = case::with_a_helper(programs.path());
     // one place for the helper, so that each test does not unpack its own
     let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache").display().to_string();
-    let print = |batch: &str, barriers: &str, slow: &str| {
-        let env = [
-            ("QUORATE_BATCH", batch),
-            ("QUORATE_GATES", barriers),
-            ("SLOW", slow),
-            ("XDG_CACHE_HOME", &cache),
-        ];
+    let print = |batch: &str, slow: &str| {
+        let env = [("QUORATE_BATCH", batch), ("SLOW", slow), ("XDG_CACHE_HOME", &cache)];
         perform(case, programs.path(), &hosts, &env)
     };
     // one of the hosts is slow, another one in each case
     let slow = ["h1", "h2", "h3"][case.title.bytes().map(usize::from).sum::<usize>() % 3];
-    let (one_by_one, ahead) = (print("off", "all", ""), print("on", "", slow));
+    let (one_by_one, ahead) = (print("off", ""), print("on", slow));
     if one_by_one == ahead { Ok(()) } else { Err(difference(&one_by_one, &ahead)) }
 }
 

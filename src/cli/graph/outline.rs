@@ -32,8 +32,6 @@ pub(super) struct Node {
     /// The first of its tasks, for a node of which nothing else can be said.
     first_task: String,
     notifies: IndexSet<String>,
-    /// The tasks before which all hosts wait for each other.
-    waits: IndexSet<String>,
 }
 
 pub(super) struct Outliner<'a> {
@@ -72,13 +70,9 @@ impl Outliner<'_> {
             });
             node.also_by.retain(|tag| step.tags.contains(tag));
             self.add(&mut node, step, &hosts, 0);
-            for (_, reason) in play.graph.before(id) {
-                match reason {
-                    EdgeReason::Barrier(Barrier::ErrorsFatal) => is_in_step = true,
-                    EdgeReason::Barrier(_) => node.waits.extend([name(step)]),
-                    _ => {}
-                }
-            }
+            let is_fatal =
+                |(_, why): &(usize, &EdgeReason)| **why == EdgeReason::Barrier(Barrier::ErrorsFatal);
+            is_in_step |= play.graph.before(id).iter().any(is_fatal);
             nodes.push(node);
         }
 
@@ -88,12 +82,6 @@ impl Outliner<'_> {
             play.hosts.join(", ")
         };
         let mut title = format!("{}: {hosts}", play.title);
-        // Then no single wait is worth naming.
-        if is_in_step || play.hosts.len() == 1 {
-            for node in &mut nodes {
-                node.waits.clear();
-            }
-        }
         if is_in_step && play.hosts.len() > 1 {
             title.push_str(" (they wait for each other at each task; one failure stops all)");
         }
@@ -160,7 +148,6 @@ fn name(step: &Step) -> String {
 }
 
 impl Node {
-    /// The waits of the other part stay out, since they are not at this place.
     fn join(&mut self, other: Self) {
         self.also_by.retain(|tag| other.also_by.contains(tag));
         self.effects.join(other.effects);
@@ -201,7 +188,6 @@ impl Node {
         if !effects.unknown_includes.is_empty() {
             lines.push("includes tasks that are chosen during the run".to_owned());
         }
-        lines.extend(listed("hosts wait before:", self.waits.iter().map(String::as_str), width));
         lines
     }
 }

@@ -4,27 +4,25 @@
 //! In: what the scheduler knows about the earlier tasks. Out: a [`PipelinedTask`] for each task: how it may be sent,
 //! what it must not read yet, and when its turn has come.
 //!
-//! A task that is sent ahead is evaluated at once. If that reads something which an earlier task will change, or if it
+//! A task that is sent ahead is evaluated at once. If that reads something which may change before its turn, or if it
 //! fails, the task is deferred: the evaluation is discarded, and repeated when the task's turn has come. Otherwise its
-//! job is sent at once, and the helper runs it only if the job before it ends without failure. The result waits here
-//! until the earlier tasks have been reported, counted and registered. Only then are `changed_when`, `notify` and similar
-//! keywords evaluated.
+//! job is sent at once, and the helper runs it after the job before it. Unless the job only reads, it is tentative: the
+//! helper answers only if the module has nothing to do, and otherwise the task is deferred. The answer waits here until
+//! the earlier tasks have been reported, counted and registered. Only then are `changed_when`, `notify` and similar
+//! keywords evaluated. The items of a loop are sent in the same way.
 //!
-//! If the task may never have its turn, or other hosts have to come first, its job is tentative: the helper answers only
-//! if the module has nothing to do. Otherwise the task is deferred. The items of a loop are sent in the same way.
+//! **Invariants.** Only a job that changes nothing is early, so an early task can be discarded at any time, and a host
+//! that loses the controller begins no further change. Nothing is reported before its turn.
 //!
-//! **Invariants.** A job changes a host ahead of its turn only if the success of the jobs before it means that its task
-//! runs. So the host does exactly what it would do with the linear strategy. All that follows a tentative job is
-//! tentative, so it can be discarded at any time. Nothing is reported before its turn.
-//!
-//! Not here: which steps are safe (`rule`), which one is sent next and which are discarded (`schedule`), the order of jobs
-//! on the host ([`Job::after`]).
+//! Not here: which steps and jobs may be early (`rule`), which one is sent next and which are discarded
+//! (`schedule`), the order of jobs on the host ([`Job::after`]).
 
 mod rule;
 mod window;
 
 pub(crate) use rule::{
-    Allowed, allowed_after, allowed_for, has_changed_nothing, may_evaluate_ahead, may_stream, unknown_after,
+    EarlyForm, early_form, has_changed_nothing, is_plain, may_evaluate_ahead, may_follow, may_stream,
+    unknown_after,
 };
 pub(crate) use window::Window;
 
@@ -32,7 +30,7 @@ use quorate_connect::{Blob, JobError, Link};
 use quorate_protocol::{Job, NOT_RUN};
 use quorate_value::Dict;
 use quorate_vars::{Position, TaskView, Unknown};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::oneshot;
 
@@ -44,13 +42,14 @@ pub(crate) struct LastJob {
     id: u64,
 }
 
-/// What a task, or a loop up to one of its items, has sent.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Sent {
-    /// How many tasks or items were not skipped.
-    pub(crate) jobs: usize,
-    /// Whether any of their jobs is tentative.
-    pub(crate) is_tentative: bool,
+/// Counts the tasks and items of a host that may have changed something, or have let time pass.
+#[derive(Clone, Default)]
+pub(crate) struct ChangeCounter(Arc<AtomicUsize>);
+
+impl ChangeCounter {
+    pub(crate) fn get(&self) -> usize {
+        self.0.load(Ordering::Acquire)
+    }
 }
 
 /// The signal that the next task or item may be sent.
@@ -58,14 +57,16 @@ pub(crate) struct Sent {
 pub(crate) struct JobSentSignal {
     /// The job after which the next one has to run on the host, if there is one.
     pub(crate) last_job: Option<LastJob>,
-    pub(crate) sent: Sent,
+    /// How many tasks or items were not skipped: of a task, or of a loop up to one of its items.
+    pub(crate) jobs: usize,
 }
 
 /// What a task or an item gets if it is sent ahead of its turn.
 pub(crate) struct Ahead {
     /// The signal of what comes before it.
     pub(crate) after: JobSentSignal,
-    pub(crate) allowed: Allowed,
+    /// Whether it may do more before its turn than evaluate its conditions.
+    pub(crate) may_begin: bool,
     pub(crate) unknown: Unknown,
     /// Signals that its turn has come. If the sender is dropped, it is discarded.
     pub(crate) turn: oneshot::Receiver<()>,
@@ -82,8 +83,10 @@ pub struct PipelinedTask {
     view: Arc<TaskView>,
     park: WaitSignal,
     after: JobSentSignal,
-    /// What it may send before its turn.
-    allowed: Mutex<Allowed>,
+    /// Whether it may do more before its turn than evaluate its conditions.
+    may_begin: bool,
+    /// Whether an early answer counts only if it reports no change, even in check mode.
+    must_be_tentative: AtomicBool,
     commit: Mutex<Option<CommitSender>>,
     turn: tokio::sync::Mutex<Option<oneshot::Receiver<()>>>,
     /// Whether its conditions are true.
@@ -91,8 +94,12 @@ pub struct PipelinedTask {
     deferred: AtomicBool,
     dropped: AtomicBool,
     withdrawn: AtomicBool,
-    /// Whether the task, or any item of its loop, may have changed something.
-    may_have_changed: Arc<AtomicBool>,
+    /// Those of its host.
+    changes: ChangeCounter,
+    /// Their number before the task was evaluated.
+    earlier_changes: usize,
+    /// Whether it has done more after it has let the next task be sent.
+    outdates_next: AtomicBool,
     /// For the items of its loop. `None` if they are not sent ahead of their turn.
     window: Option<Window>,
     is_item: bool,
@@ -118,24 +125,27 @@ impl PipelinedTask {
         ahead: Option<Ahead>,
         commit: CommitSender,
     ) -> Self {
-        let (view, after, allowed, turn) = match ahead {
-            Some(Ahead { after, allowed, unknown, turn }) => {
-                (TaskView::ahead(unknown, position), after, allowed, Some(turn))
+        let (view, after, may_begin, turn) = match ahead {
+            Some(Ahead { after, may_begin, unknown, turn }) => {
+                (TaskView::ahead(unknown, position), after, may_begin, Some(turn))
             }
-            None => (TaskView::current(position), JobSentSignal::default(), Allowed::Change, None),
+            None => (TaskView::current(position), JobSentSignal::default(), true, None),
         };
         PipelinedTask {
             view: Arc::new(complete(view)),
             park,
             after,
-            allowed: Mutex::new(allowed),
+            may_begin,
+            must_be_tentative: AtomicBool::new(false),
             commit: Mutex::new(Some(commit)),
             turn: tokio::sync::Mutex::new(turn),
             has_begun: AtomicBool::new(false),
             deferred: AtomicBool::new(false),
             dropped: AtomicBool::new(false),
             withdrawn: AtomicBool::new(false),
-            may_have_changed: Arc::default(),
+            changes: ChangeCounter::default(),
+            earlier_changes: 0,
+            outdates_next: AtomicBool::new(false),
             window: None,
             is_item: false,
             journal_key: None,
@@ -146,6 +156,13 @@ impl PipelinedTask {
     #[must_use]
     pub(crate) fn with_journal_key(mut self, key: Option<Arc<str>>) -> Self {
         self.journal_key = key;
+        self
+    }
+
+    /// Sets the counter of the task's host.
+    #[must_use]
+    pub(crate) fn with_changes(mut self, changes: &ChangeCounter) -> Self {
+        (self.changes, self.earlier_changes) = (changes.clone(), changes.get());
         self
     }
 
@@ -165,22 +182,19 @@ impl PipelinedTask {
         turn: oneshot::Receiver<()>,
         commit: impl FnOnce(JobSentSignal) + Send + 'static,
     ) -> Self {
-        let (allowed, unknown) = (self.allowed(), self.view.unknown());
+        let unknown = self.view.unknown();
         let ahead = match after {
-            Some(after) => {
-                let allowed = if after.sent.is_tentative { allowed.min(Allowed::Tentative) } else { allowed };
-                Some(Ahead { after, allowed, unknown: unknown.and(of_items), turn })
-            }
+            Some(after) => Some(Ahead { after, may_begin: true, unknown: unknown.and(of_items), turn }),
             None if self.is_own_turn() => None,
-            None => Some(Ahead { after: self.after.clone(), allowed, unknown, turn }),
+            None => Some(Ahead { after: self.after.clone(), may_begin: true, unknown, turn }),
         };
         let within = |view: TaskView| view.within(&self.view);
         PipelinedTask {
-            may_have_changed: self.may_have_changed.clone(),
             is_item: true,
             journal_key: self.journal_key.clone(),
             ..Self::with_view(within, self.view.position(), self.park.clone(), ahead, Box::new(commit))
         }
+        .with_changes(&self.changes)
     }
 
     /// The task's key in the journal, if there is a journal.
@@ -215,23 +229,15 @@ impl PipelinedTask {
         resumed.await.is_ok()
     }
 
-    fn allowed(&self) -> Allowed {
-        if self.is_own_turn() {
-            return Allowed::Change;
-        }
-        *self.allowed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Forbids that it changes anything before its turn.
+    /// Defers the task unless its early answer reports no change, even in check mode.
     pub(crate) fn make_tentative(&self) {
-        let mut allowed = self.allowed.lock().unwrap_or_else(PoisonError::into_inner);
-        *allowed = Allowed::Tentative.min(*allowed);
+        self.must_be_tentative.store(true, Ordering::Release);
     }
 
     /// Called when its conditions are true. Returns false if it is deferred.
     pub(crate) fn begin(&self) -> bool {
         self.has_begun.store(true, Ordering::Release);
-        let has_to_wait = self.allowed() == Allowed::Nothing || self.view.was_too_early();
+        let has_to_wait = !self.may_begin || self.view.was_too_early();
         !(has_to_wait && self.defer())
     }
 
@@ -264,35 +270,45 @@ impl PipelinedTask {
         self.withdrawn.load(Ordering::Acquire)
     }
 
-    /// Records that it may have changed what the tentative jobs of other hosts have read.
+    /// Records that it may have changed something, or has let time pass: early answers may be out of date.
     pub(crate) fn note_change(&self) {
-        self.may_have_changed.store(true, Ordering::Release);
+        self.changes.0.fetch_add(1, Ordering::AcqRel);
     }
 
-    pub(crate) fn may_have_changed(&self) -> bool {
-        self.may_have_changed.load(Ordering::Acquire)
+    /// Records that it sends jobs again. If the next task has been sent, that no longer follows these jobs.
+    pub(crate) fn note_repetition(&self) {
+        let has_allowed_next = self.commit.lock().unwrap_or_else(PoisonError::into_inner).is_none();
+        self.outdates_next.fetch_or(has_allowed_next, Ordering::AcqRel);
     }
 
-    /// Forbids that the next task or item is sent before this one has ended.
+    /// Whether the tasks that were sent after it may have missed a part of what it has done.
+    pub(crate) fn outdates_next(&self) -> bool {
+        self.outdates_next.load(Ordering::Acquire) || self.view.reads_world()
+    }
+
+    /// Called before it does something that its result may not show. That waits for its turn, and counts as a change;
+    /// the next task or item is not sent before this one has ended.
     pub(crate) fn forbid_next(&self) {
         self.commit.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if !self.defer() {
+            self.note_change();
+        }
     }
 
     /// Lets the next task or item be sent, unless that is forbidden.
     pub(crate) fn allow_next(&self, signal: JobSentSignal) {
         let commit = self.commit.lock().unwrap_or_else(PoisonError::into_inner).take();
 
-        // there is a barrier after a task that reads more than variables
+        // what follows a lookup with effects would be discarded
         if let Some(commit) = commit.filter(|_| self.is_item || !self.view.reads_world()) {
             commit(signal);
         }
     }
 
-    fn signal(&self, last_job: Option<LastJob>, is_tentative: bool) -> JobSentSignal {
-        let jobs = self.after.sent.jobs + usize::from(self.has_begun.load(Ordering::Acquire));
+    fn signal(&self, last_job: Option<LastJob>) -> JobSentSignal {
         JobSentSignal {
             last_job,
-            sent: Sent { jobs, is_tentative: is_tentative || self.after.sent.is_tentative },
+            jobs: self.after.jobs + usize::from(self.has_begun.load(Ordering::Acquire)),
         }
     }
 
@@ -309,22 +325,22 @@ impl PipelinedTask {
             return None;
         }
         let is_early = !self.is_own_turn();
-        let is_tentative = self.allowed() != Allowed::Change;
         if is_early {
             let before = self.after.last_job.as_ref().filter(|it| it.link.as_ptr() == Arc::as_ptr(link));
-            (job.after, job.is_tentative) = (before.map(|it| it.id), is_tentative);
-            let is_possible = before.is_some() && (!is_tentative || quorate_module::can_be_tentative(&job));
-            if !is_possible || self.view.was_too_early() || self.is_deferred() {
+            let is_valid = !self.view.was_too_early() && !self.is_deferred();
+            let Some((before, form)) = before.zip(early_form(&job)).filter(|_| is_valid) else {
                 self.defer();
                 return None;
-            }
+            };
+            job.is_tentative = form == EarlyForm::Tentative || self.must_be_tentative.load(Ordering::Acquire);
+            // the answer may be discarded, so a resumed run must not find it
+            (job.after, job.keep) = (Some(before.id), None);
         }
 
-        let sent =
-            |id| self.allow_next(self.signal(Some(LastJob { link: Arc::downgrade(link), id }), is_tentative));
+        let sent = |id| self.allow_next(self.signal(Some(LastJob { link: Arc::downgrade(link), id })));
         // when the run is stopped, tasks that wait for their turn are withdrawn; a loop that has begun runs to its end
         let is_stopped = async {
-            if !is_early || self.after.sent.jobs > 0 {
+            if !is_early || self.after.jobs > 0 {
                 std::future::pending::<()>().await;
             }
             run.wait_until_interrupted().await;
@@ -344,7 +360,7 @@ impl PipelinedTask {
         let result = link.run_noting(job, blobs, sent, withdrawn).await;
 
         // a job also has not run if the one before it has failed, but the host continues, as with `ignore_errors`
-        if result.as_ref().map_or(is_tentative, |result| result.contains_key(NOT_RUN)) {
+        if !result.as_ref().is_ok_and(|result| !result.contains_key(NOT_RUN)) {
             self.defer();
         }
         self.wait_for_turn().await;
@@ -358,7 +374,7 @@ impl PipelinedTask {
             self.defer();
         }
         if !self.is_own_turn() && succeeded && !self.is_deferred() {
-            self.allow_next(self.signal(self.after.last_job.clone(), false));
+            self.allow_next(self.signal(self.after.last_job.clone()));
         }
         self.wait_for_turn().await;
     }
@@ -366,6 +382,11 @@ impl PipelinedTask {
     /// Waits until the earlier tasks have ended, or this one is dropped.
     pub(crate) async fn wait_for_turn(&self) {
         self.receive_turn().await;
+
+        // the job has followed the changes of its host, but the controller has read its files before them
+        if self.view.has_read_files_early() && self.changes.get() != self.earlier_changes {
+            self.defer();
+        }
         if !self.is_deferred() {
             self.view.begin_turn();
         }

@@ -5,7 +5,7 @@
 //! Not here: scheduling (`schedule`), running a task (`task`), applying its result (`results`).
 
 use super::Run;
-use super::ahead::{self, Ahead, Allowed, JobSentSignal, LastJob, PipelinedTask, Window};
+use super::ahead::{self, Ahead, ChangeCounter, JobSentSignal, LastJob, PipelinedTask, Window};
 use super::debugger::{self, DebuggerChoice};
 use super::includes::{self, IncludeRequest};
 use super::notify::HandlerIndex;
@@ -36,16 +36,13 @@ enum Message {
     Sent(usize, u64, JobSentSignal),
     /// A task that was sent ahead has its turn, and has to be evaluated again.
     Deferred(usize, Arc<Step>),
-    /// A task may have changed something. Its result follows.
-    Changed(usize),
+    /// The tasks that were sent after the running one are out of date. Its result follows.
+    Outdated(usize),
     Done(usize, Arc<Step>, Box<TaskResult>),
     /// A task does not begin, because the run was interrupted.
     NotBegun(usize, Arc<Step>),
     /// A task has read other hosts' state, and waits until all hosts have reached its position.
     Parked(usize, oneshot::Sender<()>),
-    /// A task read something other than variables, for example with a lookup that runs a program: it needs a barrier
-    /// after it.
-    ReadsWorld(StepId),
     /// A task has panicked because of a bug in Quorate.
     Panicked(Box<dyn std::any::Any + Send>),
 }
@@ -93,6 +90,9 @@ struct Host {
     /// The last job in the host's queue; the next one runs after it.
     last_job: Option<LastJob>,
     parked: Option<oneshot::Sender<()>>,
+    changes: ChangeCounter,
+    /// How many of these the scheduler knows.
+    reported_changes: usize,
 }
 
 /// A batch of a play that runs.
@@ -297,23 +297,21 @@ impl Runner {
                     self.launch_current(batch, host, &step, at, sender);
                 }
             }
-            Action::StartAhead { host, step, at, allowed } => {
-                tracing::debug!(host = %batch.names[host], at, task = step.title(), ?allowed, "the task is sent ahead");
-                self.launch_ahead(batch, host, &step, at, allowed, sender);
+            Action::StartAhead { host, step, at } => {
+                tracing::debug!(host = %batch.names[host], at, task = step.title(), "the task is sent ahead");
+                self.launch_ahead(batch, host, &step, at, sender);
             }
             Action::BeginTurn { host, step, at } => {
                 self.replay_recorded(batch, host, &step, false, sender);
-                if !self.run.is_interrupted() {
-                    self.announce(batch, &step, host);
-                }
+                self.announce(batch, &step, host);
                 self.begin(batch, host, &step, at);
                 if let Some(turn) = batch.hosts[host].tasks.front_mut().and_then(|task| task.turn.take()) {
                     turn.send(()).ok();
                 }
             }
-            Action::Withdraw { host, kept } => {
+            Action::Withdraw { host } => {
                 let tasks = &mut batch.hosts[host].tasks;
-                tasks.truncate(kept + usize::from(tasks.front().is_some_and(|task| task.turn.is_none())));
+                tasks.truncate(usize::from(tasks.front().is_some_and(|task| task.turn.is_none())));
             }
             Action::Reached(lowest) => {
                 tracing::trace!(at = lowest, "all hosts have reached this task");
@@ -371,17 +369,17 @@ impl Runner {
                 self.emit(batch, step, event);
                 Ok(())
             }
-            Message::Sent(host, number, JobSentSignal { last_job, sent }) => {
+            Message::Sent(host, number, JobSentSignal { last_job, jobs }) => {
                 let last = batch.hosts[host].tasks.back_mut().filter(|task| task.number == number);
                 let Some(task) = last else { return Ok(()) };
-                task.unknown = ahead::unknown_after(&task.step, sent.jobs == 0);
+                task.unknown = ahead::unknown_after(&task.step, jobs == 0);
                 let step = task.step.clone();
                 batch.hosts[host].last_job = last_job;
-                self.step(batch, Input::Sent { host, step, sent }, sender)
+                self.step(batch, Input::Sent { host, step, jobs }, sender)
             }
             Message::Deferred(host, step) if !self.run.is_interrupted() => {
                 tracing::debug!(host = %batch.names[host], task = step.title(), "the task is evaluated again");
-                self.step(batch, Input::Deferred { host }, sender)?;
+                self.step(batch, Input::Outdated { host }, sender)?;
                 batch.hosts[host].tasks.pop_front();
                 self.launch_current(batch, host, &step, batch.schedule.position_of(host), sender);
                 Ok(())
@@ -392,12 +390,11 @@ impl Runner {
                 batch.hosts[host].tasks.pop_front();
                 self.step(batch, Input::NotBegun { host, step: step.id }, sender)
             }
-            Message::Changed(host) => self.step(batch, Input::Changed { host }, sender),
+            Message::Outdated(host) => self.step(batch, Input::Outdated { host }, sender),
             Message::Parked(host, resume) => {
                 batch.hosts[host].parked = Some(resume);
                 self.step(batch, Input::Parked { host }, sender)
             }
-            Message::ReadsWorld(step) => self.step(batch, Input::ReadsWorld(step), sender),
             Message::Panicked(panic) => {
                 quorate_report::display::err("error: a bug in Quorate ended a task, so the run stops here");
                 std::panic::resume_unwind(panic)
@@ -417,12 +414,15 @@ impl Runner {
     ) -> Result<(), Diag> {
         let name = batch.names[host].clone();
         self.end(step.id, &name);
-        batch.hosts[host].tasks.pop_front();
+        let state = &mut batch.hosts[host];
+        state.tasks.pop_front();
+        if std::mem::replace(&mut state.reported_changes, state.changes.get()) != state.reported_changes {
+            self.step(batch, Input::Changed { host }, sender)?;
+        }
+
         let replayed = batch.hosts[host].running.as_ref().is_some_and(|task| task.replayed);
         let mut shown = replayed;
         if !replayed {
-            // for a task that was sent ahead before the run was interrupted, only the result shows that it has begun
-            self.announce(batch, &step, host);
             match self.debug(batch, &step, &name, &done) {
                 None => {}
                 Some(DebuggerChoice::Continue) => shown = true,
@@ -443,9 +443,6 @@ impl Runner {
         // ansible-core does not show the result if a missing handler ends the run
         if !shown && (handlers_exist || !self.run.shared.options.ansible_mode) {
             self.emit_result(batch, &step, &name, &done);
-        }
-        if super::results::redirects(&done) {
-            self.step(batch, Input::Redirected, sender)?;
         }
         let result = self.step_result(batch, host, &step, &done, replayed);
         // these variables outlast the `rescue`
@@ -611,21 +608,13 @@ impl Runner {
     }
 
     /// Sends a task ahead of its turn, after others that have not ended yet.
-    fn launch_ahead(
-        &self,
-        batch: &mut Batch,
-        host: usize,
-        step: &Arc<Step>,
-        at: usize,
-        allowed: Allowed,
-        sender: &Sender,
-    ) {
+    fn launch_ahead(&self, batch: &mut Batch, host: usize, step: &Arc<Step>, at: usize, sender: &Sender) {
         let key = self.key_ahead(batch, host, step);
         let state = &mut batch.hosts[host];
         let unknown = state.tasks.iter().fold(Unknown::default(), |all, task| all.and(&task.unknown));
         let after = JobSentSignal { last_job: state.last_job.take(), ..JobSentSignal::default() };
         let (turn, turn_begins) = oneshot::channel();
-        let ahead = Ahead { after, allowed, unknown, turn: turn_begins };
+        let ahead = Ahead { after, may_begin: ahead::is_plain(step), unknown, turn: turn_begins };
         self.launch(batch, host, step, at, key, Some((turn, ahead)), sender);
     }
 
@@ -664,6 +653,7 @@ impl Runner {
         let dry_run = PipelinedTask::new(position.clone(), park.clone(), None, |_| ());
         let pipelined = PipelinedTask::new(position, park, ahead, commit_callback(host, number, sender))
             .with_journal_key(key.as_ref().map(|key| Arc::from(key.to_string())))
+            .with_changes(&batch.hosts[host].changes)
             .with_window(self.pipelines().then(|| Window::for_hosts(batch.names.len())));
 
         let name = batch.names[host].clone();
@@ -694,11 +684,11 @@ impl Runner {
                 sender.send(Message::NotBegun(host, step)).ok();
                 return;
             }
-            if pipelined.may_have_changed() {
-                sender.send(Message::Changed(host)).ok();
-            }
             if pipelined.view().reads_world() {
-                sender.send(Message::ReadsWorld(step.id)).ok();
+                pipelined.note_change();
+            }
+            if pipelined.outdates_next() {
+                sender.send(Message::Outdated(host)).ok();
             }
             sender.send(Message::Done(host, step, Box::new(done))).ok();
         });

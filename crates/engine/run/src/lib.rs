@@ -16,6 +16,7 @@ mod machines;
 mod notify;
 mod outbox;
 mod results;
+#[expect(clippy::needless_update, reason = "it names only the rules for barriers that a run sets")]
 mod runner;
 mod schedule;
 pub mod summary;

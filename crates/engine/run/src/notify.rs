@@ -6,7 +6,7 @@ use super::batch::Batch;
 use super::runner::Runner;
 use super::schedule::Included;
 use super::task::TaskResult;
-use quorate_playbook::program::{Slot, SlotContent, Step};
+use quorate_playbook::program::{SlotContent, Step};
 use quorate_report::Event;
 use quorate_value::{Span, Str, Value, str_of};
 use quorate_vars::{TaskScope, render};
@@ -121,21 +121,6 @@ pub(super) fn titles(number: usize, handler: &Step, plain: String) -> HandlerTit
     }
     let full = format!("{} : {plain}", role.name);
     (number, plain, full, listens)
-}
-
-/// The names and topics that notify one of these handlers whatever the variables are.
-pub(super) fn fixed_titles(handlers: &[Slot]) -> HashSet<String> {
-    let mut all = HashSet::new();
-    for slot in handlers {
-        let SlotContent::Step(handler) = &slot.node else { continue };
-        let name = handler.task.name.as_ref().filter(|name| !name.is_template());
-        let (_, plain, full, listens) = titles(0, handler, name.map_or("", Str::as_str).to_owned());
-        all.extend(listens);
-        if !plain.is_empty() {
-            all.extend([plain, full]);
-        }
-    }
-    all
 }
 
 impl Runner {

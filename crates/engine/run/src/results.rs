@@ -9,7 +9,6 @@ use super::task::{PROJECTIONS, PlayEffect, TaskResult, registered, reported, wit
 use quorate_inventory::{HashBehaviour, combine_into};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::program::Step;
-use quorate_playbook::program::steps::decides_where;
 use quorate_playbook::settings::release::Change;
 use quorate_report::{Event, ReportedResult, Status};
 use quorate_value::{BigInt, Dict, Value};
@@ -250,12 +249,6 @@ fn integer(value: &Value) -> BigInt {
         Value::Big(number) => (**number).clone(),
         _ => BigInt::default(),
     }
-}
-
-/// Whether a result sets variables that decide on which machine later tasks run.
-pub(super) fn redirects(done: &TaskResult) -> bool {
-    let decides = |vars: &Dict| vars.keys().filter_map(|key| key.as_str()).any(decides_where);
-    done.effects.iter().any(|effect| matches!(effect, PlayEffect::Include { vars, .. } if decides(vars)))
 }
 
 /// Converts a result to a variable. Its text is never rendered as a template, except for the items of a loop, which

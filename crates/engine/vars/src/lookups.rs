@@ -23,7 +23,6 @@ use std::path::{Path, PathBuf};
 
 /// Runs a lookup. `None` if there is no lookup with this name.
 pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
-    scope.before_files();
     if scope.shared.plugins.own.file("lookup", &call.name).is_some() {
         return in_python(scope, call, caller);
     }
@@ -36,6 +35,9 @@ pub(super) fn run(scope: &TaskScope, call: &LookupCall, caller: &dyn Caller) -> 
     if matches!(name, "pipe" | "lines" | "password" | "url")
         && scope.view.as_ref().is_some_and(|view| view.before_world())
     {
+        return Some(Ok(Vec::new()));
+    }
+    if render::before_files(scope) {
         return Some(Ok(Vec::new()));
     }
     Some(match name {

@@ -59,6 +59,22 @@ fn vault_message(error: &quorate_vault::VaultError) -> String {
     }
 }
 
+/// The variable in which a template file reads the clock.
+const RUN_DATE: &str = "template_run_date";
+
+/// Called before an expression reads something that may change during a run. Returns true, and records the read, if the
+/// task's turn has not come.
+fn before_turn(scope: &TaskScope) -> bool {
+    scope.view.as_ref().is_some_and(|view| view.before_turn())
+}
+
+/// The same for files of the controller. Those that the shipped roles read are written only by tasks, so they are read
+/// like the sources of `copy`.
+pub(super) fn before_files(scope: &TaskScope) -> bool {
+    scope.before_files();
+    !scope.is_of_quorate() && before_turn(scope)
+}
+
 impl Surroundings for Controller<'_> {
     fn lookup(&self, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Vec<Value>>> {
         let only_reads = || {
@@ -103,7 +119,15 @@ impl Surroundings for Controller<'_> {
     }
 
     fn plugin(&self, kind: &str, call: &LookupCall, caller: &dyn Caller) -> Option<Result<Value>> {
-        if self.is_trial { None } else { self.scope.shared.plugins.run(kind, call, caller) }
+        if self.is_trial || before_turn(self.scope) {
+            return None;
+        }
+        self.scope.shared.plugins.run(kind, call, caller)
+    }
+
+    fn now_micros(&self) -> i128 {
+        before_turn(self.scope);
+        std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_micros().cast_signed())
     }
 
     fn may_differ(&self, at: Span) {
@@ -126,6 +150,9 @@ impl Surroundings for Controller<'_> {
     }
 
     fn variable(&self, name: &str, var: Var) -> Var {
+        if name == RUN_DATE {
+            before_turn(self.scope);
+        }
         let (Var::Lazy(value) | Var::LazyIn(value, _) | Var::Final(value)) = &var else { return var };
         match self.scope.shared.releases.variants.find(name, value) {
             Some((change, other)) if self.variant == Some(change) => return Var::Final(other),
@@ -162,6 +189,7 @@ impl Surroundings for Controller<'_> {
     }
 
     fn template(&self, name: &str, from: Option<&str>) -> Result<Option<TemplateSource>> {
+        self.scope.before_files();
         let mut candidates = Vec::new();
         if let Some(dir) = from.and_then(|from| Path::new(from).parent()) {
             candidates.push(dir.join(name));
@@ -214,7 +242,7 @@ impl Surroundings for Controller<'_> {
     }
 
     fn files(&self) -> Option<&dyn FileAccess> {
-        self.scope.before_files();
+        before_files(self.scope);
         Some(&Disk)
     }
 
@@ -249,7 +277,7 @@ impl Surroundings for Controller<'_> {
 
     fn notice(&self, notice: Notice) {
         // a task that is sent ahead is evaluated again at its turn, and reports the notice then
-        if self.is_trial || self.scope.view.as_ref().is_some_and(|view| view.before_turn()) {
+        if self.is_trial || before_turn(self.scope) {
             return;
         }
         match notice {
@@ -636,7 +664,7 @@ pub fn template_vars(scope: &TaskScope, path: &Path, options: &Dict) -> Dict {
         "template_uid" => owner,
         "template_path" => path.display().to_string(),
         "template_fullpath" => full.display().to_string(),
-        "template_run_date" => quorate_system::clock::datetime(&quorate_system::clock::now()),
+        RUN_DATE => quorate_system::clock::datetime(&quorate_system::clock::now()),
         "template_mtime" => quorate_system::clock::format(mtime, "%Y-%m-%d %H:%M:%S"),
         "template_destpath" => options.get("dest").map_or(Value::Null, Clone::clone),
     }

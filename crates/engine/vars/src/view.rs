@@ -1,12 +1,13 @@
 //! Makes sure that a task reads the same state as with the linear strategy.
 //!
-//! Hosts run at different speeds, so other hosts may be at earlier or later tasks. Three kinds of state need care:
+//! A task may be evaluated ahead of its turn, and other hosts may have ended it already. Four kinds of state need care:
 //!
 //! - **What earlier tasks of its own host will change** ([`Unknown`]): it is hidden until the task's turn has come.
 //! - **Other hosts**: their variables, and which hosts are left in the play. A read waits until every host has ended
 //!   the earlier tasks, and then gets the values as of the task's position (`HostVars::at`), not later ones.
-//! - **The world**: everything else that lookups read, for example by running a program. They wait like reads of other
-//!   hosts. There is a barrier after such a task, so that no host changes the state while it is being read.
+//! - **The world**: the clock, files, programs and plug-ins that an expression reads. These wait for the task's turn.
+//! - **The sources of `copy` and `template`** are read at once. The read is recorded, so that the task is evaluated again
+//!   if anything changes before its turn.
 //!
 //! A read that comes too early gets no value, and is recorded. The evaluation is then discarded, and repeated after the
 //! wait. No job is sent to a host before its evaluation is complete, so nothing has to be undone.
@@ -70,7 +71,9 @@ pub struct TaskView {
     too_early: AtomicBool,
     /// Whether other hosts' state was read too early.
     needs_others: AtomicBool,
-    /// Whether the task, or an item of its loop, ran a lookup that reads the world.
+    /// Whether a file of the controller was read before the task's turn.
+    has_read_files_early: AtomicBool,
+    /// Whether the task, or an item of its loop, ran a lookup that may have effects.
     reads_world: Arc<AtomicBool>,
     /// Whether a template has drawn a random value that another run would not get.
     has_random_value: AtomicBool,
@@ -86,6 +89,7 @@ impl TaskView {
             own_turn: AtomicBool::new(true),
             too_early: AtomicBool::new(false),
             needs_others: AtomicBool::new(false),
+            has_read_files_early: AtomicBool::new(false),
             reads_world: Arc::default(),
             has_random_value: AtomicBool::new(false),
             position,
@@ -154,7 +158,12 @@ impl TaskView {
         self.needs_others.swap(false, Ordering::AcqRel)
     }
 
-    /// Whether the task ran a lookup that reads the world.
+    /// Whether a file of the controller was read before the task's turn.
+    pub fn has_read_files_early(&self) -> bool {
+        self.has_read_files_early.load(Ordering::Acquire)
+    }
+
+    /// Whether the task ran a lookup that may have effects.
     pub fn reads_world(&self) -> bool {
         self.reads_world.load(Ordering::Acquire)
     }
@@ -190,8 +199,9 @@ impl TaskView {
         self.before_others()
     }
 
-    /// Called before a file of the controller is read. Records the read if it is too early.
+    /// Called before a file of the controller is read that is a part of the task's job. Records an early read.
     pub fn before_files(&self) {
+        self.has_read_files_early.fetch_or(!self.is_own_turn(), Ordering::AcqRel);
         if self.unknown.files {
             self.before_turn();
         }

@@ -87,8 +87,7 @@ fn is_required(why: &EdgeReason) -> bool {
     matches!(why, EdgeReason::Order | EdgeReason::Barrier(_) | EdgeReason::Rescues)
 }
 
-/// A list from top to bottom: each step, with the reason why all hosts wait before it, and the steps whose results it
-/// reads.
+/// A list from top to bottom: each step, with the steps whose results it reads.
 pub fn text(pictures: &[Drawing]) -> String {
     let mut out = String::new();
     for (number, picture) in pictures.iter().enumerate() {
@@ -102,17 +101,10 @@ pub fn text(pictures: &[Drawing]) -> String {
         };
         let _ = writeln!(out, "{} · {hosts}", picture.title);
         let steps = picture.graph.points().count();
-        let mut waits = 0;
         let numbers: HashMap<usize, usize> =
             picture.graph.points().enumerate().map(|(number, (id, _))| (id, number + 1)).collect();
         for (id, point) in picture.graph.points() {
             let before = picture.graph.before(id);
-            for (_, why) in &before {
-                if let EdgeReason::Barrier(barrier) = why {
-                    waits += 1;
-                    let _ = writeln!(out, "   ══ all hosts wait here: {}", barrier.reason());
-                }
-            }
             let module = match module(point) {
                 "" => String::new(),
                 module => format!("  [{module}]"),
@@ -136,10 +128,12 @@ pub fn text(pictures: &[Drawing]) -> String {
             }
             out.push('\n');
         }
-        let _ = writeln!(
-            out,
-            "     {steps} steps, barriers for all hosts: {waits}; between barriers, no host waits for another"
-        );
+        let waits = if picture.graph.edges().any(|(_, _, why)| matches!(why, EdgeReason::Barrier(_))) {
+            "each begins when the one before has ended on all hosts"
+        } else {
+            "no host waits for another"
+        };
+        let _ = writeln!(out, "     {steps} steps; {waits}");
         if steps > 0 && !picture.hosts.is_empty() {
             critical(&mut out, picture, &numbers);
         }
@@ -248,7 +242,7 @@ mod tests {
             }
         };
         let program = vec![step("Say \"hi\"", Some("said"), ""), step("Go <on>", None, "{{ said.rc }}")];
-        let graph = PlayGraph::new(&program, &[None, Some(Barrier::World)]).explain(&[]);
+        let graph = PlayGraph::new(&program, &[None, Some(Barrier::Linear)]).explain(&[]);
         Drawing { title: "etcd".into(), hosts: vec!["a".into(), "b".into()], graph, critical: None }
     }
 
@@ -257,17 +251,14 @@ mod tests {
         let all = [picture()];
         assert_eq!(
             text(&all),
-            "etcd · a b\n   1 Say \"hi\"  [command]\n   ══ all hosts wait here: other hosts can see the effects of the step\n   2 Go <on>  [command]  ← reads `said` from step 1\n     2 steps, barriers for all hosts: 1; between barriers, no host waits for another\n     critical path: 2 steps, one after another; after a run, their durations are shown here\n"
+            "etcd · a b\n   1 Say \"hi\"  [command]\n   2 Go <on>  [command]  ← reads `said` from step 1\n     2 steps; each begins when the one before has ended on all hosts\n     critical path: 2 steps, one after another; after a run, their durations are shown here\n"
         );
         let dot = dot(&all);
         assert!(dot.contains("p0n0 [label=\"Say \\\"hi\\\"\"]"), "{dot}");
         assert!(dot.contains("p0n0 -> p0n1 [label=\"reads `said`\", style=dashed"), "{dot}");
         let mermaid = mermaid(&all);
         assert!(mermaid.contains("p0n0[\"Say #quot;hi#quot;\"]"), "{mermaid}");
-        assert!(
-            mermaid.contains("p0n0 ==>|\"all hosts: other hosts can see the effects of the step\"| p0n1"),
-            "{mermaid}"
-        );
+        assert!(mermaid.contains("p0n0 ==>|\"all hosts: the strategy is linear\"| p0n1"), "{mermaid}");
     }
 
     #[test]

@@ -231,7 +231,6 @@ impl PlayGraph {
                 .dag
                 .edges_directed(node, Direction::Outgoing)
                 .map(|edge| (edge.target(), edge.weight().clone()))
-                .filter(|(_, why)| *why != EdgeReason::Barrier(Barrier::Handlers))
                 .collect();
             if let Some(&from) = before.first() {
                 for (to, why) in after {
@@ -354,7 +353,7 @@ mod tests {
             }),
             Slot { node: SlotContent::Flush, only: None },
         ];
-        let barriers = vec![None, None, Some(Barrier::Handlers)];
+        let barriers = vec![None, None, Some(Barrier::Linear)];
         let graph = PlayGraph::new(&program, &barriers).explain(&[]);
         assert!(!petgraph::algo::is_cyclic_directed(&graph.dag));
         assert_eq!(
@@ -362,7 +361,7 @@ mod tests {
             [
                 "0→1 reads `seen`",
                 "0→1 same host, in order",
-                "1→2 all hosts: handlers run here",
+                "1→2 all hosts: the strategy is linear",
                 "1→2 notifies `again`",
                 "1→2 same host, in order",
             ]

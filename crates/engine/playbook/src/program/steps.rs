@@ -16,15 +16,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Variables that determine on which machine a task runs.
-const TARGET_VARIABLES: [&str; 5] =
-    ["ansible_connection", "ansible_host", "ansible_ssh_host", "ansible_port", "ansible_ssh_port"];
-
-/// Whether a variable with this name can make tasks run on another machine.
-pub fn decides_where(name: &str) -> bool {
-    TARGET_VARIABLES.contains(&name)
-}
-
 /// The ID of a step, unique within a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct StepId(pub u32);
@@ -137,13 +128,6 @@ impl Step {
         self.keywords.names().chain(self.task.keyword_names())
     }
 
-    /// Whether all that it notifies is among these names and topics, whatever the variables are.
-    pub fn notifies_only(&self, handlers: &std::collections::HashSet<String>) -> bool {
-        let mut names =
-            self.keywords.notify.iter().flat_map(|it| it.as_list().unwrap_or(std::slice::from_ref(it)));
-        names.all(|name| matches!(name, Value::Str(name) if !name.is_template() && handlers.contains(name.as_str())))
-    }
-
     /// The tag that was written closest to the task, and so describes it best.
     pub fn closest_tag(&self) -> Option<&str> {
         self.tags.iter().map(String::as_str).rfind(|tag| !matches!(*tag, "always" | "never"))
@@ -207,21 +191,6 @@ impl Step {
         values.extend(task.vars.values());
         values.extend(self.context.block_vars.iter().flat_map(|vars| vars.values()));
         values
-    }
-
-    /// Whether variables of the step or of its context determine on which machine it runs, or the step sets such
-    /// variables for later ones.
-    pub fn redirects(&self) -> bool {
-        let decides =
-            |vars: &Dict| !vars.is_empty() && vars.keys().filter_map(|key| key.as_str()).any(decides_where);
-        let role = self.context.role.as_ref();
-        let of_role = |role: &Arc<RoleUse>| {
-            [&role.params, &role.given_vars, &role.vars, &role.defaults].iter().any(|vars| decides(vars))
-        };
-        decides(&self.task.vars)
-            || self.context.block_vars.iter().chain(&self.context.include_params).any(|vars| decides(vars))
-            || role.is_some_and(|role| of_role(role) || role.parents.iter().any(of_role))
-            || (self.module() == "set_fact" && self.task.action.args.as_dict().is_some_and(decides))
     }
 
     /// The folder of the file that contains the task.

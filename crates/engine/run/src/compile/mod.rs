@@ -16,7 +16,7 @@ use quorate_playbook::playbook::{Play, Task, span_of};
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::steps::{BlockId, implicit_step};
 use quorate_playbook::program::{
-    Barrier, PlayGraph, Program, Slot, SlotContent, Step, StepContext, TagFilter, barriers, flatten,
+    PlayGraph, Program, Slot, SlotContent, Step, StepContext, TagFilter, barriers, flatten,
 };
 use quorate_report::Event;
 use quorate_value::{Dict, Str, Value, str_of};
@@ -185,29 +185,6 @@ impl PlayCompiler {
         }
     }
 
-    /// Names of variables whose templates read other hosts' state, directly or through other variables.
-    fn tainted(scope: &TaskScope) -> HashSet<String> {
-        let mut tainted = HashSet::new();
-        let mut layers = Vec::new();
-        scope.for_each_level(|_, _, vars| layers.push(vars.clone()));
-        loop {
-            let before = tainted.len();
-            for layer in &layers {
-                for (key, value) in layer {
-                    if let Some(name) = key.as_str()
-                        && !tainted.contains(name)
-                        && quorate_playbook::program::barriers::mentions_others(value, &tainted)
-                    {
-                        tainted.insert(name.to_owned());
-                    }
-                }
-            }
-            if tainted.len() == before {
-                return tainted;
-            }
-        }
-    }
-
     fn facts_step(
         &self,
         play: &Play,
@@ -310,12 +287,8 @@ impl PlayCompiler {
         let CompiledPlay { program, handlers, .. } = self.compile(play, vars, &base, &scope, None)?;
         let rules = BarrierRules {
             play: base.keywords.clone(),
-            all: (quorate_playbook::environment("QUORATE_GATES").as_deref() == Some("all"))
-                .then_some(Barrier::Asked),
             none: self.strategy(play, &scope)?.1,
             counts_failures: play.max_fail_percentage.is_some(),
-            handlers: crate::notify::fixed_titles(&handlers),
-            shown_reads: Some(Self::tainted(&scope)),
             ..BarrierRules::default()
         };
         let barriers = barriers(&program, &rules);

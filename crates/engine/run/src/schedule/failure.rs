@@ -251,7 +251,7 @@ impl Schedule {
 
     /// Moves a host to the `rescue` or the `always` for a failure at a position, or out of the play.
     fn enter_failure(&mut self, index: usize, at: usize) {
-        self.withdraw_tentative(None);
+        self.withdraw_all(None);
         let host = &mut self.hosts[index];
         host.rescuing.push_back((Value::Null, Value::dict(Dict::new())));
         if !self.rules.free && !host.behind {

@@ -19,7 +19,6 @@ impl Schedule {
 
     /// Adds the handlers of included roles.
     pub(crate) fn add_handlers(&mut self, handlers: Program) {
-        self.rules.barriers.handlers.extend(crate::notify::fixed_titles(&handlers));
         self.handler_slots.extend(handlers);
     }
 

@@ -3,9 +3,8 @@
 //! In: events ([`Input`]). Out: actions ([`Action`]), to be carried out in this order. Keywords of a step that have to
 //! be rendered come from [`StepFacts`].
 //!
-//! **Invariant:** a host begins a step only when every host of the batch has reached the last barrier before the step,
-//! and all hosts that are the same machine have reached the step. `tests` runs random programs at random speeds and
-//! compares the results with a model of the linear strategy.
+//! **Invariant:** a host begins a step only when every host of the batch has reached the last barrier before the step.
+//! `tests` runs random programs at random speeds and compares the results with a model of the linear strategy.
 //!
 //! Not here: I/O, templates and time (`run::batch` carries out the actions), the rules for barriers
 //! (`program::barriers`), steps that are sent before they begin (`sending`).
@@ -22,7 +21,6 @@ mod tests;
 pub(super) use host::HostStatus;
 pub(super) use meta::MetaAction;
 
-use super::ahead::{Allowed, Sent};
 use super::machines::Machines;
 use host::{FailureOutcome, HostState, step_at};
 use positions::Positions;
@@ -102,15 +100,11 @@ pub(super) enum Input {
     /// A running step reads other hosts' state, and waits until all hosts have reached its position.
     Parked { host: usize },
     /// The last step of a host has sent its jobs; the next step may be sent.
-    Sent { host: usize, step: Arc<Step>, sent: Sent },
-    /// A step that was sent ahead begins again at its turn. None of the steps after it has changed anything.
-    Deferred { host: usize },
-    /// The step that is about to end on a host may have changed something.
+    Sent { host: usize, step: Arc<Step>, jobs: usize },
+    /// The steps that were sent after the running step of a host are out of date, for example since that begins again.
+    Outdated { host: usize },
+    /// The step that is about to end on a host may have changed something, or has let time pass.
     Changed { host: usize },
-    /// A step read something other than variables: a barrier is needed after it.
-    ReadsWorld(StepId),
-    /// From now on, variables decide on which machine tasks run: every position becomes a barrier.
-    Redirected,
     /// The answer to [`Action::Meta`].
     Meta { host: usize, step: Arc<Step>, action: MetaAction, applies: bool },
     /// The answer to [`Action::Ask`].
@@ -140,11 +134,11 @@ pub(super) enum Action {
     /// Run a step on a host.
     Start { host: usize, step: Arc<Step>, at: usize, once: bool },
     /// Send a step ahead of its turn, after the last one that was sent to the host.
-    StartAhead { host: usize, step: Arc<Step>, at: usize, allowed: Allowed },
+    StartAhead { host: usize, step: Arc<Step>, at: usize },
     /// Signal a step that was sent ahead that its turn has come.
     BeginTurn { host: usize, step: Arc<Step>, at: usize },
-    /// Discard the steps that were sent ahead to a host, except the first ones.
-    Withdraw { host: usize, kept: usize },
+    /// Discard the steps that were sent ahead to a host.
+    Withdraw { host: usize },
     /// Record that every host has reached this position.
     Reached(usize),
     /// Let a parked step continue.
@@ -192,8 +186,8 @@ pub(super) struct Schedule {
     answered: HashMap<StepId, bool>,
     /// Position and host of running steps that wait for other hosts.
     parked: BTreeSet<(usize, usize)>,
-    /// Hosts to which tentative steps may have been sent.
-    with_tentative: BTreeSet<usize>,
+    /// Hosts to which steps may have been sent ahead.
+    with_early_steps: BTreeSet<usize>,
     /// Includes that hosts have reached.
     includes: HashSet<StepId>,
     /// Steps with the hosts on which they failed, or to which their failure was applied.
@@ -220,11 +214,10 @@ impl Schedule {
     pub(super) fn new(
         program: Program,
         handler_slots: Program,
-        mut rules: Rules,
+        rules: Rules,
         hosts: usize,
         machines: Machines,
     ) -> Self {
-        rules.barriers.handlers = crate::notify::fixed_titles(&handler_slots);
         let mut schedule = Schedule {
             program,
             graph: PlayGraph::default(),
@@ -240,7 +233,7 @@ impl Schedule {
             once: HashSet::new(),
             answered: HashMap::new(),
             parked: BTreeSet::new(),
-            with_tentative: BTreeSet::new(),
+            with_early_steps: BTreeSet::new(),
             includes: HashSet::new(),
             failure_shared: HashSet::new(),
             passes: Vec::new(),
@@ -261,11 +254,11 @@ impl Schedule {
     pub(super) fn on(&mut self, input: Input, facts: &dyn StepFacts) -> Result<Vec<Action>, Diag> {
         let concerns_all = match &input {
             Input::Finished { step, .. } => self.once.contains(&step.id),
-            Input::ReadsWorld(_) | Input::Redirected | Input::Meta { .. } | Input::Interrupted => true,
+            Input::Meta { .. } | Input::Interrupted => true,
             _ => false,
         };
         if concerns_all {
-            self.withdraw_tentative(None);
+            self.withdraw_all(None);
         }
 
         match input {
@@ -283,20 +276,10 @@ impl Schedule {
                 self.in_flight -= 1;
                 self.parked.insert((self.hosts[host].at, host));
             }
-            Input::Sent { host, step, sent } => self.note_sent(host, &step, sent),
-            Input::Deferred { host } => self.withdraw(host),
-            Input::Changed { host } => self.withdraw_tentative(Some(host)),
-            Input::ReadsWorld(step) => {
-                if !self.rules.free && self.rules.barriers.meet_behind.insert(step) {
-                    self.place_barriers();
-                    self.positions.barrier = self.next_barrier();
-                }
-            }
-            Input::Redirected => {
-                self.rules.barriers.all.get_or_insert(quorate_playbook::program::Barrier::Delegated);
-                self.place_barriers();
-                self.positions.barrier = self.next_barrier();
-            }
+            Input::Sent { host, step, jobs } => self.note_sent(host, &step, jobs),
+            Input::Outdated { host } => self.withdraw(host),
+            Input::Changed { .. } if self.rules.free => {}
+            Input::Changed { host } => self.withdraw_all(Some(host)),
             Input::Meta { host, step, action, applies } => {
                 self.awaits_answer = false;
                 self.meta(host, &step, action, applies)?;
@@ -572,8 +555,7 @@ impl Schedule {
         if self.interrupted {
             for index in 0..self.hosts.len() {
                 let host = &mut self.hosts[index];
-                // steps that were already sent run to their end
-                if host.status == HostStatus::Active && !host.busy && host.ahead.first().is_none() {
+                if host.status == HostStatus::Active && !host.busy {
                     host.status = HostStatus::Ended;
                     self.update_position(index);
                 }
@@ -687,7 +669,7 @@ impl Schedule {
 
     // ---- the program
 
-    /// Recomputes all barriers. Called when the rules have changed, or more of the program than [`Self::insert`] changes.
+    /// Recomputes all barriers. Called when more of the program has changed than [`Self::insert`] changes.
     fn place_barriers(&mut self) {
         let barriers = barriers(&self.program, &self.rules.barriers);
         self.graph = PlayGraph::new(&self.program, &barriers);
@@ -733,7 +715,7 @@ impl Schedule {
             return;
         }
         // steps that were sent ahead know their positions
-        self.withdraw_tentative(None);
+        self.withdraw_all(None);
         self.program.splice(at..at, slots);
         self.positions.all_moved = true;
         self.reported = self.reported.min(at);

@@ -1,15 +1,14 @@
 //! Which step is sent to a host ahead of its turn, and when such steps are discarded.
 //!
-//! A host that is alone in its batch has no barriers. Any other passes one only with tentative jobs, which change nothing.
-//!
-//! **Invariant:** a tentative step has its turn only if no other host has changed anything since it was sent. All hosts
-//! have reached the barriers before it by then, so its result is the one that it would have now.
+//! **Invariant:** with the linear strategy, an early step has its turn only if no other host has changed anything since it
+//! was sent, or has let time pass. Its job has run after those of its own host, and all hosts have reached the step by
+//! then. So its answer is the one that it would have now.
 //!
 //! Not here: what a step itself allows (`ahead::rule`).
 
 use super::host::{HostStatus, step_at};
 use super::{Action, Schedule};
-use crate::ahead::{self, Allowed, Sent, Window};
+use crate::ahead::{self, Window};
 use quorate_playbook::program::{SlotContent, Step, StepId};
 use quorate_report::Status;
 use std::collections::VecDeque;
@@ -19,34 +18,22 @@ use std::sync::Arc;
 #[derive(Debug)]
 struct Queued {
     step: StepId,
-    is_tentative: bool,
     /// Its part of the window: 1, or the jobs of its loop.
     size: usize,
 }
 
-/// The steps that were sent ahead to a host. The tentative ones are last.
+/// The steps that were sent ahead to a host.
 #[derive(Debug)]
 pub(super) struct Queue {
     steps: VecDeque<Queued>,
-    /// What the steps up to the last one allow after them.
-    allowed: Allowed,
-    /// The last step, or else the one that runs, if it has sent its jobs.
+    /// The last step, or else the one that runs, if the next one may follow it.
     ready: Option<StepId>,
     window: Window,
-    /// In a run with many changes, most tentative steps are discarded, and few others.
-    tentative_window: Window,
 }
 
 impl Queue {
     pub(super) fn new(hosts: usize) -> Self {
-        let window = Window::for_hosts(hosts);
-        Queue {
-            steps: VecDeque::new(),
-            allowed: Allowed::Change,
-            ready: None,
-            window,
-            tentative_window: window,
-        }
+        Queue { steps: VecDeque::new(), ready: None, window: Window::for_hosts(hosts) }
     }
 
     /// The step whose turn comes next.
@@ -54,39 +41,23 @@ impl Queue {
         self.steps.front().map(|queued| queued.step)
     }
 
-    /// Called when a step begins that was not sent ahead.
-    pub(super) fn begin_again(&mut self) {
-        (self.allowed, self.ready) = (Allowed::Change, None);
-    }
-
     /// Called when a step has ended.
     pub(super) fn note_end(&mut self, status: Status) {
         if matches!(status, Status::Ok | Status::Skipped) {
-            self.tentative_window.grow();
-        }
-        if !matches!(status, Status::Failed | Status::Unreachable) {
             self.window.grow();
         }
-    }
-
-    fn has_room(&self, is_tentative: bool) -> bool {
-        let tentative = self.steps.iter().filter(|it| it.is_tentative).map(|it| it.size);
-        self.window.has_room(self.steps.iter().map(|it| it.size).sum())
-            && (!is_tentative || self.tentative_window.has_room(tentative.sum()))
     }
 }
 
 impl Schedule {
     /// Records that the last step of a host has sent its jobs, and sends the next one.
-    pub(super) fn note_sent(&mut self, host: usize, step: &Step, sent: Sent) {
-        let is_only_host = self.hosts.len() == 1;
-        let after = ahead::allowed_after(step, sent.jobs == 0, is_only_host, &self.rules.barriers.handlers);
+    pub(super) fn note_sent(&mut self, host: usize, step: &Step, jobs: usize) {
+        let may_follow = ahead::may_follow(step, jobs == 0, self.rules.free || self.hosts.len() == 1);
         let queue = &mut self.hosts[host].ahead;
         if let Some(last) = queue.steps.back_mut() {
-            last.size = sent.jobs.max(1);
+            last.size = jobs.max(1);
         }
-        let of_jobs = if sent.is_tentative { Allowed::Tentative } else { Allowed::Change };
-        (queue.allowed, queue.ready) = (queue.allowed.min(after).min(of_jobs), Some(step.id));
+        queue.ready = may_follow.then_some(step.id);
         self.send_ahead(host);
     }
 
@@ -100,59 +71,44 @@ impl Schedule {
 
     /// Discards the steps that were sent ahead to a host.
     pub(super) fn withdraw(&mut self, host: usize) {
-        self.withdraw_after(host, 0);
-        self.hosts[host].ahead.begin_again();
+        let queue = &mut self.hosts[host].ahead;
+        queue.ready = None;
+        if !queue.steps.is_empty() {
+            queue.window.shrink();
+            queue.steps.clear();
+            self.actions.push(Action::Withdraw { host });
+        }
     }
 
-    /// Discards the tentative steps of all hosts, `except` one whose steps ran after its own change.
-    pub(super) fn withdraw_tentative(&mut self, except: Option<usize>) {
-        for host in std::mem::take(&mut self.with_tentative) {
+    /// The same for all hosts, `except` one whose jobs have run after its own change.
+    pub(super) fn withdraw_all(&mut self, except: Option<usize>) {
+        for host in std::mem::take(&mut self.with_early_steps) {
             if Some(host) == except {
-                self.with_tentative.insert(host);
-            } else {
-                let certain = self.hosts[host].ahead.steps.iter().take_while(|it| !it.is_tentative).count();
-                self.withdraw_after(host, certain);
+                self.with_early_steps.insert(host);
+            } else if self.hosts[host].ahead.first().is_some() {
+                self.withdraw(host);
             }
         }
     }
 
-    fn withdraw_after(&mut self, host: usize, kept: usize) {
-        let queue = &mut self.hosts[host].ahead;
-        let Some(first) = queue.steps.get(kept) else { return };
-        if first.is_tentative { &mut queue.tentative_window } else { &mut queue.window }.shrink();
-        queue.steps.truncate(kept);
-        queue.ready = None;
-        self.actions.push(Action::Withdraw { host, kept });
-    }
-
     /// Sends the next step of a host ahead of its turn, if that is possible.
     fn send_ahead(&mut self, host: usize) {
+        let queue = &self.hosts[host].ahead;
         if !self.rules.pipelines
             || self.rules.barriers.all.is_some()
             || self.interrupted
             || !self.positions.is_alone(host)
-            || self.hosts[host].ahead.allowed == Allowed::Nothing
+            || !queue.window.has_room(queue.steps.iter().map(|it| it.size).sum())
         {
             return;
         }
         let Some((at, step)) = self.next_to_send_ahead(host) else { return };
 
-        let is_only_host = self.hosts.len() == 1;
-        let own = ahead::allowed_for(&step, is_only_host);
+        self.with_early_steps.insert(host);
         let queue = &mut self.hosts[host].ahead;
-        let is_tentative = [queue.allowed, own].contains(&Allowed::Tentative)
-            || (!is_only_host && at >= self.positions.barrier);
-        if !queue.has_room(is_tentative) {
-            return;
-        }
-
-        if is_tentative {
-            queue.allowed = Allowed::Tentative;
-            self.with_tentative.insert(host);
-        }
         queue.ready = None;
-        queue.steps.push_back(Queued { step: step.id, is_tentative, size: 1 });
-        self.actions.push(Action::StartAhead { host, step, at, allowed: own.min(queue.allowed) });
+        queue.steps.push_back(Queued { step: step.id, size: 1 });
+        self.actions.push(Action::StartAhead { host, step, at });
     }
 
     /// The step after the last one of a host, with its position, if it may be evaluated ahead of its turn.

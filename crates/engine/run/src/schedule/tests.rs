@@ -22,7 +22,7 @@ fn results_equal_those_of_the_linear_strategy_at_any_speed() {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = match number("QUORATE_MODEL_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..number("QUORATE_MODEL_CASES").unwrap_or(1000),
+        None => 0..number("QUORATE_MODEL_CASES").unwrap_or(2000),
     };
     let (mut wrong, mut pipelining) = (Vec::new(), driver::Pipelining::default());
     for seed in seeds.clone() {
@@ -41,7 +41,7 @@ fn results_equal_those_of_the_linear_strategy_at_any_speed() {
     wrong.sort_by_key(String::len);
     let (count, smallest) = (seeds.count(), wrong[..wrong.len().min(3)].join("\n"));
     assert!(wrong.is_empty(), "{} of {count} plays differ; the smallest:\n{smallest}", wrong.len());
-    let driver::Pipelining { jobs_ahead, tentative, deferred, withdrawn } = pipelining;
-    let rarest = jobs_ahead.min(tentative).min(deferred).min(withdrawn);
+    let driver::Pipelining { jobs_ahead, early_answers, deferred, withdrawn } = pipelining;
+    let rarest = jobs_ahead.min(early_answers).min(deferred).min(withdrawn);
     assert!(rarest >= count / 100, "too little pipelining: {pipelining:?}");
 }

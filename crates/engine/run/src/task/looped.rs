@@ -236,9 +236,12 @@ impl TaskExecution<'_> {
             }
         };
         let mut stream = ItemStream::new(self, &looped, register.as_deref());
-        if let Some(task) = self.pipelined.filter(|task| stream.is_none() || task.view().was_too_early()) {
+        // once an item has run, the task can no longer be evaluated again
+        let may_be_outdated =
+            |task: &PipelinedTask| task.view().was_too_early() || task.view().has_read_files_early();
+        if let Some(task) = self.pipelined.filter(|task| stream.is_none() || may_be_outdated(task)) {
             task.forbid_next();
-            if task.defer() {
+            if task.is_deferred() {
                 return self.finish_single(&scope, Attempt::skipped(Dict::new())).await;
             }
         }

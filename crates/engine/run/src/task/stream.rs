@@ -1,9 +1,9 @@
-//! Sends the items of a loop to a host without waiting for their results.
+//! Sends the items of a loop to a host ahead of their turn.
 //!
 //! In: the items, and the task whose turn may not have come. Out: the attempt of each item, in order, at the item's turn.
 //!
 //! **Invariant:** an item is evaluated only when the one before has sent its job, and its job follows that one. So if an
-//! item is deferred, no later one has run, and all are evaluated again.
+//! item is deferred, no later one has changed anything, and all are evaluated again.
 //!
 //! Not here: which loops may be sent in this way (`ahead::may_stream`), and what follows from an attempt (`looped`).
 
@@ -135,6 +135,7 @@ impl<'a> ItemStream<'a> {
         if !self.running.is_empty() {
             self.window.shrink();
         }
+        self.task.note_repetition();
         self.turns.clear();
         while self.running.next().await.is_some() {}
     }

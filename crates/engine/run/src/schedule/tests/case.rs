@@ -1,8 +1,8 @@
 //! Random plays as trees of tasks, and what their tasks do to a state.
 //!
 //! Every task changes or reads some state: variables of its host or of others, the hosts left in the play, files of a
-//! machine, or state that only lookups read. Results depend on everything that was read, so one wrong read changes the
-//! final state.
+//! machine, a folder that all machines share, the clock, or state that only lookups read. A task may also cut its link.
+//! Results depend on everything that was read, so one wrong read changes the final state.
 
 use quorate_report::{Counts, Status};
 use std::hash::{Hash, Hasher};
@@ -50,12 +50,25 @@ pub(super) enum Kind {
     WriteWorld,
     /// A lookup that reads this state.
     ReadWorld,
+    /// Adds to a file in a folder that all machines share.
+    WriteShared,
+    /// Reads that file.
+    ReadShared,
+    /// Lets time pass with `until`, and reports no change.
+    Wait,
+    /// Reads the clock on the controller.
+    ReadClock,
+    /// Reads a file of its machine that a timer writes.
+    ReadTimer,
+    /// A command that succeeds on the host, but cuts the link: the controller gets no result.
+    CutLink,
 }
 
 impl Kind {
-    /// Whether it changes a file or the controller, instead of a variable.
+    /// Whether it changes a file, the controller or the time, instead of a variable.
     pub(super) fn changes_machines(self) -> bool {
-        matches!(self, Kind::WriteFile | Kind::WriteNextFile | Kind::WriteWorld)
+        use Kind::{CutLink, Wait, WriteFile, WriteNextFile, WriteShared, WriteWorld};
+        matches!(self, WriteFile | WriteNextFile | WriteWorld | WriteShared | Wait | CutLink)
     }
 }
 
@@ -112,6 +125,8 @@ pub(super) struct State {
     pub(super) variables: Vec<i64>,
     pub(super) files: Vec<i64>,
     pub(super) world: i64,
+    pub(super) shared: i64,
+    pub(super) clock: i64,
     pub(super) events: Vec<String>,
     pub(super) counts: Vec<Counts>,
     pub(super) ends_run: bool,
@@ -124,22 +139,12 @@ pub(super) struct Seen {
     /// The hosts that are left in the play.
     pub(super) left: Vec<usize>,
     pub(super) world: i64,
+    pub(super) clock: i64,
 }
 
 impl Spec {
     pub(super) fn name(&self) -> String {
         format!("task {}", self.number)
-    }
-
-    /// The value that it computes from everything that it reads.
-    pub(super) fn value(&self, host: usize, seen: &Seen, file: i64) -> i64 {
-        let own = (self.number, host, self.reads_own.then(|| seen.variables[host]));
-        match self.kind {
-            Kind::Read => hash_of((own, &seen.variables, &seen.left)),
-            Kind::ReadFile => hash_of((own, file)),
-            Kind::ReadWorld => hash_of((own, seen.world)),
-            _ => hash_of(own),
-        }
     }
 
     /// The variable of a host after this task has given it a value.
@@ -189,9 +194,25 @@ impl Case {
             variables: zeros.clone(),
             files: zeros,
             world: 0,
+            shared: 0,
+            clock: 0,
             events: Vec::new(),
             counts,
             ends_run: false,
+        }
+    }
+
+    /// The value that a task computes from everything that it reads: on the controller, and now on its host.
+    pub(super) fn value(&self, task: &Spec, host: usize, seen: &Seen, now: &State) -> i64 {
+        let own = (task.number, host, task.reads_own.then(|| seen.variables[host]));
+        match task.kind {
+            Kind::Read => hash_of((own, &seen.variables, &seen.left)),
+            Kind::ReadFile => hash_of((own, now.files[self.machines[host]])),
+            Kind::ReadWorld => hash_of((own, seen.world)),
+            Kind::ReadShared => hash_of((own, now.shared)),
+            Kind::ReadClock => hash_of((own, seen.clock)),
+            Kind::ReadTimer => hash_of((own, now.clock)),
+            _ => hash_of(own),
         }
     }
 
@@ -200,6 +221,7 @@ impl Case {
         let roll = hash_of((self.seed, task.number, host, "status")) % 100;
         match roll {
             _ if task.conditional && roll % 2 == 0 => Status::Skipped,
+            0..50 if task.kind == Kind::CutLink && !task.once => Status::Unreachable,
             0..8 => Status::Failed,
             8..10 if !task.once => Status::Unreachable,
             10..50 => Status::Changed,
@@ -210,9 +232,11 @@ impl Case {
     /// Applies what a task does outside of the variables.
     pub(super) fn change_machines(&self, spec: &Spec, host: usize, value: i64, state: &mut State) {
         match spec.kind {
-            Kind::WriteFile => state.files[self.machines[host]] ^= value,
+            Kind::WriteFile | Kind::CutLink => state.files[self.machines[host]] ^= value,
             Kind::WriteNextFile => state.files[self.machines[(host + 1) % self.hosts()]] ^= value,
             Kind::WriteWorld => state.world ^= value,
+            Kind::WriteShared => state.shared ^= value,
+            Kind::Wait => state.clock ^= value,
             _ => {}
         }
     }
@@ -241,26 +265,23 @@ impl Writer {
     }
 
     fn task(&mut self) -> Spec {
-        use Kind::{Read, ReadFile, ReadWorld, Write, WriteFile, WriteNext, WriteNextFile, WriteWorld};
-        let kinds = [
-            Write,
-            Write,
-            Write,
-            Read,
-            Read,
-            Read,
-            WriteNext,
-            WriteFile,
-            WriteFile,
-            WriteFile,
-            ReadFile,
-            ReadFile,
-            ReadFile,
-            WriteNextFile,
-            WriteNextFile,
-            WriteWorld,
-            ReadWorld,
+        let weights = [
+            (Kind::Write, 3),
+            (Kind::Read, 3),
+            (Kind::WriteNext, 1),
+            (Kind::WriteFile, 3),
+            (Kind::ReadFile, 3),
+            (Kind::WriteNextFile, 2),
+            (Kind::WriteWorld, 1),
+            (Kind::ReadWorld, 1),
+            (Kind::WriteShared, 2),
+            (Kind::ReadShared, 2),
+            (Kind::Wait, 2),
+            (Kind::ReadClock, 1),
+            (Kind::ReadTimer, 2),
+            (Kind::CutLink, 1),
         ];
+        let kinds: Vec<Kind> = weights.into_iter().flat_map(|(kind, count)| vec![kind; count]).collect();
         let dice = &mut self.dice;
         self.tasks += 1;
         Spec {

@@ -1,11 +1,11 @@
 //! Runs a case with the scheduler, and chooses at random which task of which host continues.
 //!
 //! A task is evaluated, sends its job, runs on its machine, and is reported. One that is sent ahead does all but the last
-//! before its turn, if the job before it succeeds, and unless it is tentative and has something to change: as `run::ahead`
-//! and the helper do it.
+//! before its turn, if `run::ahead` permits its job, the job before it succeeds on the host, and it is not tentative with
+//! something to change.
 
 use super::case::{Block, Case, Dice, Item, Kind, Seen, Spec, State};
-use crate::ahead::{self, Allowed, Sent};
+use crate::ahead::{self, EarlyForm};
 use crate::machines::Machines;
 use crate::notify::{self, HandlerIndex};
 use crate::outbox::Outbox;
@@ -15,6 +15,7 @@ use quorate_playbook::playbook::{InheritedKeyword, Task};
 use quorate_playbook::program::barriers::BarrierRules;
 use quorate_playbook::program::steps::{StepContext, implicit_step};
 use quorate_playbook::program::{BlockId, Program, Slot, SlotContent, Step, StepId};
+use quorate_protocol::Job;
 use quorate_report::{Event, Status};
 use quorate_value::{Dict, Span, Value};
 use quorate_vars::{BatchProgress, HostVars, PlayVars, Position, TaskView, Unknown};
@@ -28,8 +29,8 @@ const VARIABLE: &str = "value";
 #[derive(Debug, Default)]
 pub(super) struct Pipelining {
     pub(super) jobs_ahead: usize,
-    /// Tentative jobs whose results were used.
-    pub(super) tentative: usize,
+    /// Early answers that were used.
+    pub(super) early_answers: usize,
     pub(super) deferred: usize,
     pub(super) withdrawn: usize,
 }
@@ -113,7 +114,8 @@ impl<'a> Compiler<'a> {
     fn step(&mut self, spec: &'a Spec, own_block: Option<BlockId>) -> Arc<Step> {
         let module = match spec.kind {
             _ if !spec.includes.is_empty() => "include_tasks",
-            Kind::WriteNextFile => "command",
+            Kind::WriteNextFile | Kind::CutLink => "command",
+            Kind::WriteFile | Kind::WriteShared => "file",
             _ => "stat",
         };
         let mut task = Task::plain(&spec.name(), module, Dict::new(), Span::default());
@@ -127,6 +129,7 @@ impl<'a> Compiler<'a> {
             task.keywords.set(keyword, Value::Bool(true));
         }
         task.register = (!spec.kind.changes_machines()).then(|| Value::from(VARIABLE));
+        task.until.extend((spec.kind == Kind::Wait).then_some(Value::Bool(true)));
         task.listen = spec.listens.iter().copied().map(Value::from).collect();
         self.specs.insert(spec.name(), spec);
         implicit_step(task, &Arc::new(StepContext { own_block, ..StepContext::default() }), Vec::new())
@@ -168,7 +171,8 @@ struct Running<'a> {
     step: Arc<Step>,
     at: usize,
     has_turn: bool,
-    allowed: Allowed,
+    /// How its job is sent, if that is early.
+    form: Option<EarlyForm>,
     /// What the tasks before it will change.
     unknown: Unknown,
     stage: Stage,
@@ -267,9 +271,9 @@ impl<'a, 'b> Batch<'a, 'b> {
         match action {
             Action::Start { host, step, at, .. } => {
                 assert!(self.queues[host].is_empty(), "a task begins beside others of its host");
-                self.add(host, step, at, None);
+                self.add(host, step, at, true);
             }
-            Action::StartAhead { host, step, at, allowed } => self.add(host, step, at, Some(allowed)),
+            Action::StartAhead { host, step, at } => self.add(host, step, at, false),
             Action::BeginTurn { host, step, .. } => {
                 let task = &mut self.queues[host][0];
                 assert_eq!(
@@ -278,16 +282,9 @@ impl<'a, 'b> Batch<'a, 'b> {
                 );
                 task.has_turn = true;
             }
-            Action::Withdraw { host, kept } => {
-                let queue = &mut self.queues[host];
-                let kept = kept + queue.iter().filter(|task| task.has_turn).count();
-                for task in queue.drain(kept..) {
-                    let has_run = matches!(task.stage, Stage::Ran(_)) && task.allowed == Allowed::Change;
-                    let is_skipped =
-                        self.play.case.status(task.spec, self.hosts.start + host) == Status::Skipped;
-                    assert!(!has_run || is_skipped, "a task is discarded after it has run");
-                    self.play.pipelining.withdrawn += 1;
-                }
+            Action::Withdraw { host } => {
+                self.queues[host].retain(|task| task.has_turn);
+                self.play.pipelining.withdrawn += 1;
             }
             Action::Reached(lowest) => self.progress.reach(lowest),
             Action::Resume { host } => self.queues[host][0].stage = Stage::New,
@@ -306,17 +303,16 @@ impl<'a, 'b> Batch<'a, 'b> {
         }
     }
 
-    fn add(&mut self, index: usize, step: Arc<Step>, at: usize, ahead: Option<Allowed>) {
+    fn add(&mut self, index: usize, step: Arc<Step>, at: usize, has_turn: bool) {
         let spec = self.compiler.specs[&step.title()];
         let before = self.queues[index].iter().map(|task| ahead::unknown_after(&task.step, false));
         let unknown = before.fold(Unknown::default(), |all, one| all.and(&one));
-        let (has_turn, allowed) = (ahead.is_none(), ahead.unwrap_or(Allowed::Change));
         self.queues[index].push_back(Running {
             spec,
             step,
             at,
             has_turn,
-            allowed,
+            form: None,
             unknown,
             stage: Stage::New,
         });
@@ -324,7 +320,7 @@ impl<'a, 'b> Batch<'a, 'b> {
 
     fn begin_again(&mut self, index: usize) {
         self.play.pipelining.deferred += 1;
-        self.tell(Input::Deferred { host: index });
+        self.tell(Input::Outdated { host: index });
         self.queues[index][0].stage = Stage::New;
     }
 
@@ -347,20 +343,20 @@ impl<'a, 'b> Batch<'a, 'b> {
     fn evaluate(&mut self, index: usize, nth: usize) {
         let is_skipped = self.status(index, nth) == Status::Skipped;
         let task = &mut self.queues[index][nth];
-        if task.has_turn {
-            task.allowed = Allowed::Change;
-        }
+        let job = Job { module: task.step.module().to_owned(), ..Job::default() };
+        task.form = ahead::early_form(&job).filter(|_| !task.has_turn && ahead::is_plain(&task.step));
         let position = Some(Position { at: task.at, progress: self.progress.clone() });
         let view = if task.has_turn {
             TaskView::current(position)
         } else {
             TaskView::ahead(task.unknown.clone(), position)
         };
-        let is_early = (task.allowed == Allowed::Nothing && !is_skipped)
+        let is_early = (!task.has_turn && task.form.is_none() && !is_skipped)
             || (task.spec.reads_own && view.hides(VARIABLE))
             || match task.spec.kind {
                 Kind::Read => view.hides("hostvars"),
                 Kind::WriteWorld | Kind::ReadWorld => view.before_world(),
+                Kind::ReadClock => view.before_turn(),
                 _ => false,
             };
         if is_early {
@@ -377,11 +373,8 @@ impl<'a, 'b> Batch<'a, 'b> {
             variables: self.play.values(view.at()),
             left,
             world: self.play.state.world,
+            clock: self.play.state.clock,
         });
-        if view.reads_world() {
-            let step = task.step.id;
-            self.tell(Input::ReadsWorld(step));
-        }
     }
 
     fn send(&mut self, index: usize, nth: usize, seen: Seen) {
@@ -389,30 +382,32 @@ impl<'a, 'b> Batch<'a, 'b> {
         let task = &mut self.queues[index][nth];
         task.stage = Stage::Sent(seen);
         if !matches!(task.spec.kind, Kind::WriteWorld | Kind::ReadWorld) {
-            let sent = Sent { jobs, is_tentative: task.allowed == Allowed::Tentative };
             let step = task.step.clone();
-            self.tell(Input::Sent { host: index, step, sent });
+            self.tell(Input::Sent { host: index, step, jobs });
         }
         self.defer_after_failure(index);
     }
 
-    /// Whether the job of a task changes anything, or fails.
+    /// Whether the job of a task reports a change, or fails.
     fn has_effect(&self, index: usize, nth: usize) -> bool {
         match self.status(index, nth) {
             Status::Skipped => false,
-            Status::Ok => self.queues[index][nth].spec.kind.changes_machines(),
+            Status::Ok => {
+                let kind = self.queues[index][nth].spec.kind;
+                kind.changes_machines() && kind != Kind::Wait
+            }
             Status::Changed | Status::Failed | Status::Unreachable => true,
         }
     }
 
     fn run_job(&mut self, index: usize, nth: usize, seen: &Seen) {
-        if self.queues[index][nth].allowed == Allowed::Tentative && self.has_effect(index, nth) {
+        if self.queues[index][nth].form == Some(EarlyForm::Tentative) && self.has_effect(index, nth) {
             self.queues[index].range_mut(nth..).for_each(|task| task.stage = Stage::Deferred);
             return;
         }
         let (case, host) = (self.play.case, self.hosts.start + index);
         let task = &mut self.queues[index][nth];
-        let value = task.spec.value(host, seen, self.play.state.files[case.machines[host]]);
+        let value = case.value(task.spec, host, seen, &self.play.state);
         if case.status(task.spec, host) != Status::Skipped {
             case.change_machines(task.spec, host, value, &mut self.play.state);
         }
@@ -421,14 +416,11 @@ impl<'a, 'b> Batch<'a, 'b> {
         self.defer_after_failure(index);
     }
 
-    /// The helper runs no job that was sent after one that fails.
+    /// The helper runs no job that was sent after one that fails. It cannot know that the link is cut.
     fn defer_after_failure(&mut self, index: usize) {
         let status = |task: &Running<'_>| self.play.case.status(task.spec, self.hosts.start + index);
         let has_failed = |task: &Running<'_>| {
-            matches!(
-                (&task.stage, status(task)),
-                (Stage::Ran(_), Status::Failed | Status::Unreachable) | (Stage::Deferred, _)
-            )
+            matches!((&task.stage, status(task)), (Stage::Ran(_), Status::Failed) | (Stage::Deferred, _))
         };
         if let Some(failed) = self.queues[index].iter().position(has_failed) {
             self.queues[index].range_mut(failed + 1..).for_each(|task| task.stage = Stage::Deferred);
@@ -437,11 +429,12 @@ impl<'a, 'b> Batch<'a, 'b> {
 
     fn finish(&mut self, index: usize, value: i64) {
         let has_effect = self.has_effect(index, 0);
-        let Running { spec, step, at, allowed, .. } = self.queues[index].pop_front().unwrap();
+        let Running { spec, step, at, form, .. } = self.queues[index].pop_front().unwrap();
         let (case, host) = (self.play.case, self.hosts.start + index);
         let status = case.status(spec, host);
-        self.play.pipelining.tentative += usize::from(allowed == Allowed::Tentative && status == Status::Ok);
+        self.play.pipelining.early_answers += usize::from(form.is_some() && status == Status::Ok);
         if has_effect
+            || matches!(spec.kind, Kind::WriteWorld | Kind::ReadWorld)
             || (status != Status::Skipped && !ahead::has_changed_nothing(&step, false, &Dict::new()))
         {
             self.tell(Input::Changed { host: index });

@@ -193,7 +193,12 @@ impl<'a> Play<'a> {
         let at = place(&self.hosts[hosts[0]].stack);
         // all hosts see the state before the task
         let left = (0..self.hosts.len()).filter(|host| self.hosts[*host].is_in_play()).collect();
-        let seen = Seen { variables: self.state.variables.clone(), left, world: self.state.world };
+        let seen = Seen {
+            variables: self.state.variables.clone(),
+            left,
+            world: self.state.world,
+            clock: self.state.clock,
+        };
         self.includes += 1;
         let running = if task.once { &hosts[..1] } else { hosts };
         let failed: Vec<usize> =
@@ -220,7 +225,7 @@ impl<'a> Play<'a> {
     fn run_on(&mut self, task: &'a Spec, host: usize, seen: &Seen) -> bool {
         let (case, status) = (self.case, self.case.status(task, host));
         if status != Status::Skipped {
-            let value = task.value(host, seen, self.state.files[case.machines[host]]);
+            let value = case.value(task, host, seen, &self.state);
             case.change_machines(task, host, value, &mut self.state);
             for variable in &mut self.state.variables[case.changed_by(task, host, &self.batch)] {
                 *variable = task.variable(*variable, value);
