@@ -27,6 +27,7 @@ etcd_backup_trust: ""       # archives without a seal that may be unpacked, sepa
 etcd_backup_host_s3_access_key: ""  # a key for the members alone, which need not delete; empty: etcd_backup_s3_access_key
 etcd_backup_host_s3_secret_key: ""
 etcd_backup_host_dir: "/var/backups/quorate/{{ etcd_cluster }}"   # folder for snapshots on each member's host
+etcd_backup_host_percent: 20  # the snapshots there take at most this part of the space that would be free without them
 etcd_backup_host_textfile_dir: ""   # directory of node_exporter's textfile collector there; empty: no metrics
 
 # ── The timer (etcd-timer.yml) ──────────────────────────────────────────────────────────────────────────────

@@ -96,6 +96,10 @@ argument_specs:
         type: str
         default: "/var/backups/quorate/{{ etcd_cluster }}"
         description: Folder for snapshots on each member's host.
+      etcd_backup_host_percent:
+        type: int
+        default: 20
+        description: The snapshots on a member's host take at most this part of the space that would be free without them. The oldest ones are dropped first.
       etcd_backup_host_textfile_dir:
         type: str
         default: ""

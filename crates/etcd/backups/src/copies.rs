@@ -5,7 +5,7 @@
 
 use crate::catalogue::{self, Catalogue, Entry, Flaw, Listing, Origin, Owner};
 use crate::file::{self, CopyAttempt};
-use crate::location::Location;
+use crate::location::{Location, without_passwords};
 use crate::retention::Retention;
 use crate::timer::TimerFault;
 use jiff::SignedDuration;
@@ -59,8 +59,8 @@ pub fn sync(from: &Path, owner: &Owner, to: &Location, policy: Policy, check: bo
     let synced = copy(from, owner, to, policy, check);
     let newest = here.originals().find(|it| is_due(it)).filter(|it| !check && !it.facts.sha256.is_empty());
     if let Some(Entry { name, facts, .. }) = newest {
-        let copy =
-            Some(CopyAttempt { to: to.to_string(), error: synced.as_ref().err().map(ToString::to_string) });
+        let error = synced.as_ref().err().map(|error| without_passwords(&error.to_string()));
+        let copy = Some(CopyAttempt { to: to.to_string(), error });
         // the outcome of the copy matters more than its record
         file::Facts { copy, ..facts.clone() }.write(&from.join(name)).ok();
     }

@@ -3,6 +3,7 @@
 //! The messages of the crate `age` are not used: their translations would make the helper larger.
 #![expect(deprecated, reason = "before age 1.3, all keys are of the kind X25519")]
 
+use age::secrecy::ExposeSecret as _;
 use age::stream::StreamWriter;
 use age::{Identity, Recipient, pq, x25519};
 use std::io::{self, BufReader, Read, Write};
@@ -12,6 +13,12 @@ pub const PRIVATE: &str = "AGE-SECRET-KEY-";
 
 /// Encrypts what is written. Its output is complete only after `finish`.
 pub type Writer<W> = StreamWriter<W>;
+
+/// A new private key, and its public key.
+pub fn new_key() -> (String, String) {
+    let key = pq::Identity::generate();
+    (key.to_string().expose_secret().to_owned(), key.to_public().to_string())
+}
 
 /// Encrypts to each of these public keys. An error repeats none of them, since it may be a private one.
 pub fn encrypt<W: Write>(recipients: &[String], out: W) -> io::Result<Writer<W>> {

@@ -2,7 +2,7 @@
 //!
 //! * [`mod@file`] has the names of snapshots and the facts beside them, and [`encryption`] encrypts to public keys.
 //! * [`catalogue`] knows whose they are, [`identity`] whether they have the cluster's real data, and [`retention`] which
-//!   ones stay.
+//!   ones stay. On a member's host, they also have a budget of [`room`].
 //! * [`copies`] brings them to a second [`location`].
 //! * [`timer`] describes the job of a member's timer, and judges its state.
 //!
@@ -16,6 +16,7 @@ pub mod hash;
 pub mod identity;
 pub mod location;
 pub mod retention;
+pub mod room;
 pub mod timer;
 
 /// Receives the number of bytes that are done, many times a second.

@@ -5,9 +5,12 @@
 //! Not here: which files are copied and deleted ([`crate::copies`]).
 
 mod folder;
+mod refused;
 mod rsync;
 mod s3;
 
+pub(crate) use refused::without_passwords;
+pub use refused::{HAS_LOGIN, masked_login};
 pub use s3::{S3Settings, last_message};
 
 use crate::catalogue::Listing;
@@ -22,7 +25,7 @@ const MEMBER: &str = "this host";
 
 /// A place for snapshots.
 pub struct Location {
-    /// As the user has written it.
+    /// As the user has written it, without a login.
     text: String,
     place: Place,
     backend: Box<dyn Backend>,
@@ -77,6 +80,9 @@ impl Location {
     /// Takes an absolute path, `HOST:FOLDER` or `s3://BUCKET/FOLDER`. `environment` is for rsync and rclone.
     pub fn new(text: &str, s3: &S3Settings, environment: Vec<(String, String)>) -> Self {
         let mut place = Place { folder: text.to_owned(), environment, machine: "the controller" };
+        if let Some(text) = masked_login(text) {
+            return Self { text, place, backend: Box::new(refused::Refused) };
+        }
         let backend: Box<dyn Backend> = if let Some(path) = text.strip_prefix("s3://") {
             Box::new(s3::S3::at(&mut place, path, s3))
         } else if text.split('/').next().is_some_and(|host| host.contains(':')) {

@@ -10,6 +10,7 @@ use crate::file::{SEALED, Source};
 use crate::identity::Identity;
 use crate::location::S3Settings;
 use crate::retention::Retention;
+use crate::room::Budget;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -29,12 +30,14 @@ pub struct Policy {
     pub place: u64,
     /// The seconds after which a run is ended.
     pub timeout: u64,
-    /// The public keys. Without any, snapshots are plain, as the member's data is, and stay on its host.
+    /// The public keys. Without any, snapshots stay on the member's host, and are plain unless the job has a key.
     pub recipients: Vec<String>,
     /// The folder of the snapshots on the host.
     pub folder: String,
     /// Which ones stay there while they are not copied.
     pub retention: Retention,
+    /// How much space they may take there.
+    pub budget: Budget,
     /// The off-site location.
     pub copy: Option<String>,
     /// Which ones stay there.
@@ -81,6 +84,15 @@ impl Policy {
     }
 }
 
+/// A key of age for a passphrase.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LockedKey {
+    /// The public key.
+    pub public: String,
+    /// The private key, in a vault with that passphrase. Each snapshot begins with it.
+    pub vault: String,
+}
+
 /// All that a run needs. Only root can read it on the host.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -97,6 +109,16 @@ pub struct Job {
     pub credentials: Vec<BTreeMap<String, String>>,
     /// The hash of the member's unit, settings and certificates, if an archive has them.
     pub files: Option<String>,
+    /// Encrypts the snapshots if the inventory has a passphrase, and no public keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<LockedKey>,
+}
+
+impl Job {
+    /// Whether its snapshots are encrypted.
+    pub fn encrypts(&self) -> bool {
+        self.key.is_some() || !self.policy.recipients.is_empty()
+    }
 }
 
 /// A timer that is set up.
@@ -109,6 +131,8 @@ pub struct Installed {
     pub policy: Policy,
     /// That of its job.
     pub source: Source,
+    /// That of its job.
+    pub key: Option<LockedKey>,
     /// Whether the member's unit, settings or certificates have changed since they were archived.
     pub has_other_files: bool,
     /// Whether systemd starts the job.
@@ -117,10 +141,25 @@ pub struct Installed {
     pub is_running: bool,
     /// Why the last run has failed.
     pub error: Option<String>,
+    /// How many runs in a row have failed.
+    pub failures: u64,
     /// The snapshots on the host.
     pub listing: Listing,
     /// What the host knows about the cluster's life.
     pub identity: Identity,
+}
+
+impl Installed {
+    /// Whether its failure is not known to be the first. A single run also fails during an outage, and one on a full disk
+    /// is not counted.
+    pub fn keeps_failing(&self) -> bool {
+        self.error.is_some() && self.failures != 1
+    }
+
+    /// Whether its snapshots are encrypted.
+    pub fn encrypts(&self) -> bool {
+        self.key.is_some() || !self.policy.recipients.is_empty()
+    }
 }
 
 /// The timer of a host that has answered.
@@ -154,7 +193,11 @@ pub enum TimerFault {
     #[error("{0}")]
     Invalid(String),
     #[error("the last backup on {host} has failed: {why}")]
-    Failed { host: String, why: String },
+    Failed { is_first: bool, host: String, why: String },
+    #[error(
+        "the backup timer on {0} saves plain snapshots, although the inventory has a passphrase or recipients"
+    )]
+    Plain(String),
     #[error("the backup timer on {0} is stopped")]
     Stopped(String),
     #[error("there is no backup timer on {0}, although etcd_backup_on_members is set")]
@@ -190,7 +233,11 @@ impl TimerFault {
             let is_late =
                 is_listed && newest.is_none_or(|entry| entry.age().as_secs() > 2 * wanted.period + MINUTE);
             let faults = [
-                installed.error.clone().map(|why| Self::Failed { host: host.clone(), why }),
+                installed.error.clone().map(|why| Self::Failed {
+                    is_first: !installed.keeps_failing(),
+                    host: host.clone(),
+                    why,
+                }),
                 (!installed.is_active).then(|| Self::Stopped(host.clone())),
                 (installed.policy != *wanted).then(|| Self::Differs(host.clone())),
                 uncopied.map(|entry| Self::NotCopied(entry.name.clone())),

@@ -93,10 +93,15 @@ pub fn report_on_found(timers: &[HostTimer], all: &Catalogue) -> Option<Report> 
     ))
 }
 
-/// Whether a backup that the user has asked for is known to have failed. The default timers also fail during an outage, and
-/// recover with their next run.
+/// Whether a backup is known to have failed. The default timers also fail during an outage, and recover with their next run.
 fn is_failure(trouble: &Trouble, timers: &[HostTimer]) -> bool {
-    let is_unasked = matches!(trouble, Trouble::Timer(fault) if !matches!(fault, TimerFault::Invalid(_)))
+    let lasts = |fault: &TimerFault| {
+        matches!(
+            fault,
+            TimerFault::Invalid(_) | TimerFault::Plain(_) | TimerFault::Failed { is_first: false, .. }
+        )
+    };
+    let is_unasked = matches!(trouble, Trouble::Timer(fault) if !lasts(fault))
         && timers.iter().all(|timer| timer.wanted.is_default);
     trouble.is_certain() && !is_unasked
 }
@@ -366,9 +371,15 @@ impl Backups {
         let invalid = self.policies().err().map(TimerFault::Invalid);
         let fault =
             invalid.or_else(|| TimerFault::of(&timers, keys.as_deref(), all, self.unlisted.is_none()));
+        let is_plain = |timer: &&HostTimer| {
+            timer.installed.as_ref().is_some_and(|it| !it.encrypts())
+                && policy::demands_encryption(&self.context.scope(&timer.host))
+        };
+        let plain: Vec<&str> = timers.iter().filter(is_plain).map(|timer| timer.host.as_str()).collect();
         fault
-            .map(Trouble::Timer)
             .into_iter()
+            .chain((!plain.is_empty()).then(|| TimerFault::Plain(plain.join(", "))))
+            .map(Trouble::Timer)
             .chain(self.trouble_of_files(all))
             .min_by_key(|trouble| !is_failure(trouble, &self.timers))
     }

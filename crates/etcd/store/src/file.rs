@@ -7,7 +7,7 @@
 
 use crate::database::Database;
 use crate::scratch::Scratch;
-use crate::{Progress, encryption};
+use crate::{Progress, encryption, locked};
 use flate2::{Compression, read::MultiGzDecoder, write::GzEncoder};
 use jiff::Timestamp;
 pub use quorate_backups::file::*;
@@ -136,7 +136,10 @@ pub fn open(path: &Path, secrets: &VaultSecrets, progress: Progress<'_>) -> Resu
             encryption::decrypt(file, secrets.all().map(VaultPassword::expose)).map_err(OpenError::Decrypt)?
         }
         true if secrets.is_empty() => return Err(OpenError::NoPassphrase),
-        true => Box::new(VaultReader::open(file, secrets).map_err(OpenError::Decrypt)?),
+        true => match locked::open(&mut file, secrets).map_err(OpenError::Decrypt)? {
+            Some(of_member) => of_member,
+            None => Box::new(VaultReader::open(file, secrets).map_err(OpenError::Decrypt)?),
+        },
         false if begins.starts_with(GZIP) => Box::new(file),
         false => return Ok(Plain { file, encrypted, is_copy: false }),
     };

@@ -16,6 +16,7 @@ pub mod file;
 pub mod history;
 pub mod index;
 pub mod keys;
+pub mod locked;
 pub mod opened;
 mod scratch;
 pub mod undo;
@@ -24,7 +25,9 @@ pub mod usage;
 #[cfg(test)]
 mod tests;
 
-pub use quorate_backups::{Progress, catalogue, copies, encryption, identity, location, retention, timer};
+pub use quorate_backups::{
+    Progress, catalogue, copies, encryption, identity, location, retention, room, timer,
+};
 pub use scratch::Scratch;
 
 /// A key as text. Bytes that are not printable are written as `\xNN`.

@@ -51,10 +51,12 @@ static SPEC: Spec = Spec::new(
 
 /// It has a directory for each cluster.
 const STATE: &str = "/var/lib/quorate-etcd-backup";
-/// The files there: the job, the hash of the job with which the last run has succeeded, and the error of the last run.
+/// The files there: the job, the hash of the job with which the last run has succeeded, the error of the last run, and the
+/// number of runs that have begun since the last one that has succeeded.
 const JOB: &str = "job.json";
 const PROVEN: &str = "proven";
 const ERROR: &str = "error";
+const TRIES: &str = "tries";
 
 impl Module for EtcdTimer {
     fn spec(&self) -> &'static Spec {
@@ -120,6 +122,10 @@ impl Timer {
         Ok(serde_json::from_slice(&fs::read(self.path(JOB))?)?)
     }
 
+    fn tries(&self) -> u64 {
+        fs::read_to_string(self.path(TRIES)).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+    }
+
     fn metrics(&self, job: &Job) -> Option<PathBuf> {
         Some(Path::new(job.policy.metrics.as_ref()?).join(format!("etcd_backup_timer_{}.prom", self.cluster)))
     }
@@ -160,18 +166,21 @@ impl Timer {
     }
 
     fn read(&self, args: &Args, ctx: &Ctx) -> io::Result<String> {
-        let installed = self.job().ok().map(|Job { policy, source, files, .. }| Installed {
+        let installed = self.job().ok().map(|job| (job, self.is_running(ctx)));
+        let installed = installed.map(|(Job { policy, source, files, key, .. }, is_running)| Installed {
             cluster: self.cluster.clone(),
             listing: Location::new(&policy.folder, &S3Settings::default(), Vec::new())
                 .read(&self.cluster)
                 .unwrap_or_default(),
             has_other_files: files.is_some() && files != etcd_files::hash(args, ctx),
             is_active: self.is_active(ctx),
-            is_running: self.is_running(ctx),
+            is_running,
+            failures: self.tries().saturating_sub(is_running.into()),
             error: self.error(ctx),
             identity: identity::read(Path::new(&policy.data)),
             policy,
             source,
+            key,
         });
         Ok(serde_json::to_string(&installed)?)
     }

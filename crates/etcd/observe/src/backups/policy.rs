@@ -7,7 +7,9 @@ use crate::inventory;
 use quorate_cluster::SpecMember;
 use quorate_host::Runtime;
 use quorate_store::encryption;
+use quorate_store::location::{HAS_LOGIN, masked_login};
 use quorate_store::retention::Retention;
+use quorate_store::room::Budget;
 use quorate_store::timer::Policy;
 use quorate_value::{Value, str_of};
 use quorate_vars::{TaskScope, specified};
@@ -54,6 +56,22 @@ fn retention(scope: &TaskScope, prefix: &str, default: Retention) -> Result<Rete
     }
     let [hourly, daily, weekly] = given.map(|value| value.map_or(Ok(0), |value| count(value, &name)));
     Ok(Retention { newest, hourly: hourly?, daily: daily?, weekly: weekly? })
+}
+
+fn budget(scope: &TaskScope) -> Result<Budget, String> {
+    let number = |name: &str, default: u64| {
+        setting(scope, name)?.map_or(Ok(default), |value| count(&value, name).map(|number| number as u64))
+    };
+    let usual = Budget::default();
+    match number("etcd_backup_host_percent", usual.percent)? {
+        percent @ 1..=100 => Ok(Budget { percent, min_free: number("etcd_min_free", usual.min_free)? }),
+        other => Err(format!("etcd_backup_host_percent must be from 1 to 100, not {other}")),
+    }
+}
+
+/// Whether the inventory has a passphrase or public keys.
+pub(super) fn demands_encryption(scope: &TaskScope) -> bool {
+    text(scope, "etcd_backup_passphrase") != Ok(None) || !recipients(scope).is_ok_and(|keys| keys.is_empty())
 }
 
 /// The public keys in `etcd_backup_recipients`.
@@ -125,8 +143,10 @@ fn of_member(
         folder: folder(scope, "etcd_backup_host_dir")?
             .unwrap_or_else(|| format!("/var/backups/quorate/{cluster}")),
         retention: kept,
+        budget: budget(scope)?,
         copy: match text(scope, "etcd_backup_copy")? {
             _ if is_default => None,
+            Some(place) if masked_login(&place).is_some() => return Err(HAS_LOGIN.into()),
             Some(place) if place.contains(':') => Some(place),
             _ => folder(scope, "etcd_backup_copy")?,
         },

@@ -1,6 +1,6 @@
 //! `etcd_backup_timer`: gives a member's host the backup timer that the inventory demands, the default one, or none.
 //!
-//! **Invariants:** the host gets the project's keys, and the files of other hosts, only encrypted. The default timer
+//! **Invariants:** the host gets the project's keys, and the files of other hosts, only encrypted, and never a passphrase. The default timer
 //! replaces no other, and its host gets neither these nor the key for S3.
 
 use super::{Backups, FOR_HOST, hosts, path, policy, s3_settings};
@@ -13,9 +13,9 @@ use quorate_cluster::{Scheme, SpecMember};
 use quorate_planner::command::SYNC;
 use quorate_report::Event;
 use quorate_run::task::TaskFailure;
-use quorate_store::archive;
-use quorate_store::file::{Format, Source};
-use quorate_store::timer::{Job, Policy};
+use quorate_store::file::{self, Format, Source};
+use quorate_store::timer::{Installed, Job, LockedKey, Policy};
+use quorate_store::{archive, locked};
 use quorate_value::{Dict, Value, dict};
 use std::collections::BTreeMap;
 
@@ -79,9 +79,31 @@ async fn apply_default(
     let peers = super::address(&member.peer).into_iter().collect();
     let source = Source { peers, ..backups.bare_source() };
     let credentials = credentials_of(context, member, Some(found)).await;
-    let args = present(call, backups, &Job { policy, source, credentials, ..Job::default() });
+    let key = key(call, &policy, installed)?;
+    let args = present(call, backups, &Job { policy, source, credentials, key, ..Job::default() });
     let result = hosts::module(context, host, "etcd_timer", args, call.check).await?;
     Ok(result.get("changed").is_some_and(Value::is_truthy))
+}
+
+/// The key for the inventory's passphrase, unless the timer has public keys.
+fn key(
+    call: &EtcdCall<'_>,
+    policy: &Policy,
+    installed: Option<Installed>,
+) -> Result<Option<LockedKey>, String> {
+    const PASSPHRASE: &str = "etcd_backup_passphrase";
+    if !policy.recipients.is_empty() || policy::text(call.scope, PASSPHRASE)?.is_none() {
+        return Ok(None);
+    }
+    // on the command line of a restore, it is the passphrase of that one snapshot
+    let opens_snapshot =
+        ["etcd_snapshot", PASSPHRASE].iter().all(|name| call.run.shared.extra.contains_key(name));
+    let present = match installed {
+        Some(timer) if opens_snapshot => return Ok(timer.key),
+        other => other.and_then(|timer| timer.key),
+    };
+    let passphrase = file::read_passphrase(&path(call.scope, PASSPHRASE).unwrap_or_default());
+    passphrase.and_then(|it| locked::key_for(&it, present)).map(Some).map_err(|error| error.to_string())
 }
 
 /// The arguments of `etcd_timer` that install this job.
@@ -139,7 +161,8 @@ async fn arguments(
     let s3_ca =
         s3_ca.map_err(|error| format!("cannot read etcd_backup_s3_ca_file: {error}"))?.unwrap_or_default();
     let credentials = credentials(&backups.context, member).await?;
-    let job = Job { policy, source, s3, s3_ca, credentials, files: hashes.remove(&member.host) };
+    let key = key(call, &policy, backups.installed_timer(&member.host, FOR_HOST).await?)?;
+    let job = Job { policy, source, s3, s3_ca, credentials, key, files: hashes.remove(&member.host) };
     let mut args = present(call, backups, &job);
     args.insert("archives", serde_json::json!(archives).to_string());
     Ok(args)

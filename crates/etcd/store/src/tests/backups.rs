@@ -410,3 +410,42 @@ fn member_that_has_become_another_cluster_displaces_no_snapshot_of_the_others() 
     assert_eq!(names(all.copies().filter(|it| !it.is_stray)), ["0500", "0400"].map(name));
     assert_eq!(names(all.best()), [name("0500")]);
 }
+
+#[test]
+fn passphrase_opens_what_a_member_has_encrypted_without_it() {
+    let key = crate::locked::key_for(&phrase(), None).unwrap();
+    let mut out =
+        crate::encryption::encrypt(std::slice::from_ref(&key.public), key.vault.clone().into_bytes())
+            .unwrap();
+    out.write_all(b"a snapshot").unwrap();
+    let folder = tempdir().unwrap();
+    let path = folder.path().join(name("0101.age"));
+    std::fs::write(&path, out.finish().unwrap()).unwrap();
+
+    let other = VaultPassword::new(b"other").unwrap();
+    let read = |secret| {
+        let mut secrets = VaultSecrets::new();
+        secrets.push("default", secret);
+        io::read_to_string(file::open(&path, &secrets, &|_| {}).ok()?.file).ok()
+    };
+    assert_eq!(read(phrase()).as_deref(), Some("a snapshot"));
+    assert_eq!(read(other.clone()), None);
+
+    assert_eq!(crate::locked::key_for(&phrase(), Some(key.clone())).unwrap(), key);
+    assert_ne!(crate::locked::key_for(&other, Some(key.clone())).unwrap().public, key.public);
+}
+
+#[test]
+fn password_of_a_location_is_in_no_facts_and_no_message() {
+    for place in
+        ["s3://me:Zq@bucket/a", "s3://me:Zq/Zq@bucket/a", "rsync://me:Zq@127.0.0.1:1/a", "me:Zq@127.0.0.1:/a"]
+    {
+        let project = Project::new(1, "a:1");
+        project.save("0101.vault");
+        let to = Location::new(place, &S3Settings::default(), Vec::new());
+        let error = project.sync(&to, None).unwrap_err().to_string();
+        assert!(error.starts_with("etcd_backup_copy has a login"), "{error}");
+        let facts = std::fs::read_to_string(project.path("0101.vault.json")).unwrap();
+        assert!(facts.contains("****@") && !facts.contains("Zq"), "{facts}");
+    }
+}

@@ -1,10 +1,10 @@
 //! One run of a member's backup timer: saves the period's snapshot unless it exists, copies it, and deletes old ones.
 //!
-//! **Invariants:** a snapshot has its name only after all its keys were read, and leaves the host only encrypted. The disk
-//! keeps room for etcd. A new job, and one whose last run has failed, saves a snapshot in any case, and so shows that it works.
+//! **Invariants:** a snapshot has its name only after all its keys were read, and leaves the host only encrypted. The snapshots
+//! stay within their budget. A new job, and one whose last run has failed, saves a snapshot in any case, and so shows that it works.
 
 use super::member::{Member, Process};
-use super::{ERROR, PROVEN, Timer, delete, identity, put};
+use super::{ERROR, PROVEN, TRIES, Timer, delete, identity, put};
 use flate2::{Compression, write::GzEncoder};
 use jiff::Timestamp;
 use quorate_backups::catalogue::{self, Catalogue, Entry, Listing, Origin, Owner};
@@ -12,6 +12,7 @@ use quorate_backups::file::{self, Facts, Source};
 use quorate_backups::identity::{Event, Identity, Sighting};
 use quorate_backups::location::{Location, S3Settings};
 use quorate_backups::retention::Retention;
+use quorate_backups::room::Budget;
 use quorate_backups::timer::Job;
 use quorate_backups::{copies, encryption};
 use quorate_data::bolt::remains;
@@ -27,18 +28,18 @@ use std::time::Duration;
 pub const FLAG: &str = "--etcd-backup";
 /// What stays on the host of the snapshots that are copied.
 const COPIED: Retention = Retention { newest: 2, hourly: 0, daily: 0, weekly: 0 };
-/// Room for etcd's log, in bytes.
-const RESERVE: u64 = 512 << 20;
 /// The snapshot of a period is among so many of the newest.
 const RECENT: usize = 20;
 
 /// The main function of a run.
 pub fn main() -> ExitCode {
     let timer = Timer { cluster: std::env::args().nth(2).unwrap_or_default() };
+    // counted first, since a run may be killed
+    file::write_whole(&timer.path(TRIES), (timer.tries() + 1).to_string().as_bytes()).ok();
     match timer
         .job()
         .and_then(|job| Run::new(&timer, &job).carry_out())
-        .and_then(|()| delete(&timer.path(ERROR)))
+        .and_then(|()| [ERROR, TRIES].iter().try_for_each(|name| delete(&timer.path(name))))
     {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -98,7 +99,10 @@ impl<'a> Run<'a> {
             };
             self.save_if_due(process, work, is_proven)
         });
-        let outcome = saved.and(self.copy_and_expire());
+        let mut outcome = saved.and(self.copy_and_expire());
+        if outcome.is_ok() && self.job.encrypts() {
+            outcome = self.in_work_folder(|work| self.encrypt_earlier(work));
+        }
         if self.job.policy.metrics.is_some() {
             let all = self.catalogue();
             let counts = |entry: &&Entry| is_sound(entry) && entry.is_copy == self.second.is_some();
@@ -157,7 +161,7 @@ impl<'a> Run<'a> {
                 log(&format!("this period has its snapshot: {}", entry.name));
                 return Ok(None);
             }
-            self.check_room(facts.bytes)?;
+            self.make_room(facts.bytes)?;
             facts.no_quorum = facts.no_quorum || !member.catches_up();
             let mut time = Timestamp::now();
             while !self.job.policy.owns(time) || self.path_at(time).exists() {
@@ -188,25 +192,82 @@ impl<'a> Run<'a> {
     }
 
     fn path_at(&self, time: Timestamp) -> std::path::PathBuf {
-        let suffix = if self.job.policy.recipients.is_empty() { ".gz" } else { ".gz.age" };
+        let suffix = if self.job.encrypts() { ".gz.age" } else { ".gz" };
         self.folder.join(file::name(&self.owner.name, time, suffix))
     }
 
-    /// The plain and the encrypted snapshot need room, and so does a defragmentation, which may be on the same disk.
-    fn check_room(&self, store: u64) -> io::Result<()> {
-        let needed = store.saturating_mul(3).saturating_add(RESERVE);
-        match file::free_bytes(self.folder) {
-            Some(free) if free < needed => Err(io::Error::other(format!(
-                "{} has {} MiB free, and a snapshot needs {} MiB: make room, or change etcd_backup_host_dir",
+    fn here(&self) -> Catalogue {
+        Catalogue::read(self.folder, self.owner.clone(), &Listing::default())
+    }
+
+    /// Drops the oldest snapshots until there is room for one of a store with this size.
+    fn make_room(&self, store: u64) -> io::Result<()> {
+        let Some(free) = file::free_bytes(self.folder) else { return Ok(()) };
+        let (here, needed) = (self.here(), self.job.policy.budget.needed(store));
+        let dropped = Budget::making_room(&here, free, needed).ok_or_else(|| {
+            io::Error::other(format!(
+                "{} has {} MiB free, and a snapshot needs {} MiB, with the room that stays free for etcd (etcd_min_free): \
+                 make room, or change etcd_backup_host_dir",
                 self.folder.display(),
                 free >> 20,
                 needed >> 20
-            ))),
-            _ => Ok(()),
-        }
+            ))
+        })?;
+        self.drop_for_space(&dropped)
     }
 
-    /// Verifies a plain snapshot, and writes it to `path`, compressed, and encrypted if the job has public keys.
+    fn drop_for_space(&self, entries: &[&Entry]) -> io::Result<()> {
+        entries.iter().try_for_each(|entry| {
+            log(&format!("dropped {} for space", entry.name));
+            file::remove(&self.folder.join(&entry.name))
+        })
+    }
+
+    /// Creates a file with what `content` writes, encrypted if the job has a key.
+    fn write(
+        &self,
+        path: &Path,
+        content: impl FnOnce(&mut dyn io::Write) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut out = file::create_private(path)?;
+        let recipients = match &self.job.key {
+            Some(key) => out.write_all(key.vault.as_bytes()).map(|()| std::slice::from_ref(&key.public))?,
+            None => self.job.policy.recipients.as_slice(),
+        };
+        if recipients.is_empty() {
+            content(&mut out)?;
+        } else {
+            let mut encrypted = encryption::encrypt(recipients, &mut out)?;
+            content(&mut encrypted)?;
+            encrypted.finish()?;
+        }
+        out.sync_all()
+    }
+
+    /// Encrypts the snapshots that were saved before the job had a key.
+    fn encrypt_earlier(&self, work: &Path) -> io::Result<()> {
+        let (here, part) = (self.here(), work.join("earlier"));
+        for entry in here.originals().filter(|it| !it.is_encrypted && it.origin == Origin::Own) {
+            let plain = self.folder.join(&entry.name);
+            // a file that the user has decrypted is theirs
+            if plain.extension().is_none_or(|end| end != "gz") {
+                continue;
+            }
+            self.write(&part, |out| io::copy(&mut File::open(&plain)?, out).map(drop))?;
+            let (path, mut facts) = (file::with_suffix(&plain, ".age"), entry.facts.clone());
+            // one that has changed since it was saved must not look intact afterwards
+            if file::hash_of(&plain)? == facts.sha256 {
+                (facts.sha256, facts.file_bytes) = (file::hash_of(&part)?, Some(part.metadata()?.len()));
+            }
+            facts.write(&path)?;
+            fs::rename(&part, path)?;
+            File::open(self.folder)?.sync_all()?;
+            file::remove(&plain)?;
+        }
+        Ok(())
+    }
+
+    /// Verifies a plain snapshot, and writes it to `path`, compressed, and encrypted if the job has a key.
     fn keep(&self, plain: &Path, path: &Path, facts: Facts, identity: Identity) -> io::Result<()> {
         let damaged = |why: &dyn std::fmt::Display| {
             io::Error::other(format!(
@@ -224,16 +285,7 @@ impl<'a> Run<'a> {
         let store = remains::verify(&from).map_err(|error| damaged(&error))?;
         let (revision, compacted) = (store.revision as i64, Some(store.compacted() as i64));
         let part = plain.with_extension("gz");
-        let mut out = file::create_private(&part)?;
-        match self.job.policy.recipients.as_slice() {
-            [] => compress(from, &mut out)?,
-            recipients => {
-                let mut encrypted = encryption::encrypt(recipients, &mut out)?;
-                compress(from, &mut encrypted)?;
-                encrypted.finish()?;
-            }
-        }
-        out.sync_all()?;
+        self.write(&part, |out| compress(from, out))?;
         let facts = Facts {
             sha256: file::hash_of(&part)?,
             db_sha256: hex(&hash),
@@ -270,9 +322,11 @@ impl<'a> Run<'a> {
                 log(&line);
             }
         }
-        let here = Catalogue::read(self.folder, self.owner.clone(), &Listing::default());
-        for entry in catalogue::expired(here.originals(), &retention) {
+        for entry in catalogue::expired(self.here().originals(), &retention) {
             file::remove(&self.folder.join(&entry.name))?;
+        }
+        if let Some(free) = file::free_bytes(self.folder) {
+            self.drop_for_space(&self.job.policy.budget.exceeding(&self.here(), free))?;
         }
         synced.map(drop)
     }
