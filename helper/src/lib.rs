@@ -16,4 +16,5 @@ linked::submit!(quorate_module::catalogue::Catalogue {
     modules: &[quorate_ansible::MODULES, quorate_member::modules::MODULES],
     internal: quorate_member::INTERNAL,
     connect_in: quorate_member::modules::etcd_service::network::connect,
+    watch: quorate_member::last_copy::watch,
 });

@@ -6,6 +6,7 @@ use super::task::TaskFailure;
 use futures::future::BoxFuture;
 use quorate_playbook::diag::Diag;
 use quorate_playbook::program::{Step, StepId};
+use quorate_value::Dict;
 use quorate_vars::PlayVars;
 use std::sync::Arc;
 
@@ -33,6 +34,9 @@ pub trait Supervisor: Send + Sync {
         &'a self,
         call: &'a ActionCall<'a>,
     ) -> BoxFuture<'a, Result<Option<Box<dyn Permit>>, TaskFailure>>;
+
+    /// What the helper has to watch while it runs a permitted task. This makes no connections.
+    fn watch(&self, call: &ActionCall<'_>) -> Option<Dict>;
 
     /// The message of a failed assertion, with advice that would not be refused.
     fn advised<'a>(&'a self, call: &'a ActionCall<'a>, message: &'a str) -> BoxFuture<'a, String>;

@@ -45,9 +45,15 @@ impl Guard {
         let Some(concern) = self.concern(call, detected, &mut deleted).await else {
             deleted.sort();
             deleted.dedup();
+            if !deleted.is_empty() {
+                self.note_judged(call, call.delegated.unwrap_or(call.host), &deleted);
+            }
             self.keep_last_copy(call, None, &deleted).await?;
             return self.spared.check(call).map(|()| None);
         };
+        if concern.deletes_data {
+            self.note_judged(call, &concern.host, &concern.deleted);
+        }
         let decision = self.decide_about(call, &concern).await;
         if concern.action.kind == DetectedEffect::Stop {
             self.spared.note(&concern.host, decision.is_err());

@@ -9,7 +9,8 @@
 //! Not here: commands that name the member's container ([`runtime`](super::runtime)).
 
 use super::paths::{Pattern, ShellState};
-use super::shell::DetectedAction;
+use super::recognise::purges_server;
+use super::shell::{DetectedAction, is_dry_run, is_server_package, removes};
 use super::words::{SimpleCommand, base, has_option};
 use quorate_system::glob::fnmatch;
 use quorate_value::{Dict, Value, str_of};
@@ -25,6 +26,9 @@ const READERS: &str = ": [ [[ test true false echo printf logger read for case c
 /// Modules that do not change the files in `path`, `dest` and the like, besides those that end in `_info` or `_facts`.
 const READING_MODULES: &str = "stat slurp fetch find wait_for read_csv tempfile acl sefcontext xattr debug set_fact \
     add_host include_vars include_tasks include_role";
+
+/// Debian's package of etcd deletes this directory when it is purged.
+const OF_PACKAGE: &str = "/var/lib/etcd";
 
 /// The parameters in which modules get the file that they change.
 pub(super) const PATH_PARAMETERS: [&str; 4] = ["path", "dest", "destfile", "name"];
@@ -63,7 +67,8 @@ impl MemberFiles {
             }
             let (program, words) = command.program();
             let mut accesses = self.accesses(&state, program, words);
-            accesses.extend(command.outputs.iter().flat_map(|word| state.paths(word)).map(Access::Write));
+            let outputs = command.outputs.iter().flat_map(|word| state.paths(word));
+            accesses.extend(outputs.map(|path| self.overwritten(path)));
             if command.has_more_arguments && !is_reader(program, words) && program != "cp" {
                 let access = match program {
                     "rm" => Access::Remove,
@@ -93,6 +98,7 @@ impl MemberFiles {
         let targets = || paths(&PATH_PARAMETERS).into_iter();
         let accesses: Vec<Access> = match (module, text("state").as_str()) {
             _ if reads => Vec::new(),
+            _ if purges_server(module, args) => vec![Access::Remove(Pattern::new(OF_PACKAGE))],
             ("file", "absent") => targets().map(Access::Remove).collect(),
             ("mount", "absent" | "unmounted") => targets().map(Access::Move).collect(),
             // owner, mode and times are not part of a pod's definition
@@ -144,7 +150,11 @@ impl MemberFiles {
             }
             "dd" => {
                 let outputs = words.iter().filter_map(|word| word.strip_prefix("of="));
-                outputs.flat_map(|word| state.paths(word)).map(Access::Write).collect()
+                outputs.flat_map(|word| state.paths(word)).map(|path| self.overwritten(path)).collect()
+            }
+            "truncate" => named().map(|path| self.overwritten(path)).collect(),
+            "apt" | "apt-get" | "aptitude" | "dpkg" if is_purge_of_server(program, words) => {
+                vec![Access::Remove(Pattern::new(OF_PACKAGE))]
             }
             "tar" | "unzip" if has_option(words, &['C', 'd'], "directory") => {
                 named().map(Access::WriteBelow).collect()
@@ -163,6 +173,11 @@ impl MemberFiles {
             }
             _ => named().map(Access::Write).collect(),
         }
+    }
+
+    /// A file of the data that gets another content is lost.
+    fn overwritten(&self, path: Pattern) -> Access {
+        if self.is_in_data(&path) { Access::Remove(path) } else { Access::Write(path) }
     }
 
     /// The paths that a command may print. For `find`, those of the member's files that it may find.
@@ -185,8 +200,9 @@ impl MemberFiles {
             .flat_map(|word| state.paths(word))
             .collect();
         // a search of `/` or `/var` with other conditions than a name is about other files
+        let is_selective = is_open && has_conditions(words);
         let is_searched = |file: &Pattern| {
-            roots.iter().any(|root| root.contains(file) && (!is_open || root.parts().len() > 1))
+            roots.iter().any(|root| root.contains(file) && (!is_selective || root.parts().len() > 1))
         };
         files
             .chain(self.is_static_pod.then(|| self.manifest.clone()))
@@ -287,6 +303,21 @@ pub(super) fn removed_paths(commands: &[SimpleCommand], chdir: Option<&str>) -> 
         removed.extend(operands.into_iter().flat_map(|word| state.paths(word)));
     }
     removed
+}
+
+fn is_purge_of_server(tool: &str, words: &[String]) -> bool {
+    let purges = words.iter().any(|word| matches!(word.as_str(), "purge" | "autopurge" | "--purge" | "-P"));
+    purges && removes(tool, words) && !is_dry_run(words) && words.iter().any(|word| is_server_package(word))
+}
+
+/// Whether `find` may pass over regular files.
+fn has_conditions(words: &[String]) -> bool {
+    let before_action = words.iter().enumerate().take_while(|(_, word)| !is_find_action(word));
+    before_action.filter(|(_, word)| word.starts_with('-')).any(|(at, word)| match word.as_str() {
+        "-mindepth" | "-depth" | "-print" => false,
+        "-type" => words.get(at + 1).is_none_or(|kind| kind != "f"),
+        _ => true,
+    })
 }
 
 fn find_removes(words: &[String]) -> bool {

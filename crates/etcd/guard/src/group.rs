@@ -3,7 +3,7 @@
 //! In: such a step, when a host reaches it. Out: an [`GroupDecision`], which is the same for all hosts of the group.
 //!
 //! **Invariant:** no member of a group stops before the answer exists. A whole cluster may stop if the playbook says
-//! so, but a part of it only if the rest keeps its quorum. A refusal comes while all members still run.
+//! so, after a snapshot, but a part of it only if the rest keeps its quorum. A refusal comes while all members still run.
 //!
 //! Restarts are not groups: they run one after another, and each decision is based on a new observation. But restarts
 //! that delete the data first are a group: such a member cannot become healthy, so waiting for it would leave half a
@@ -275,12 +275,14 @@ impl Guard {
             if let Err(refusal) = request.acquire_run_lock(self).await {
                 return GroupDecision::Refused(refusal);
             }
-            if seen.commits() {
+            let saved = self.save_before_outage(request, &seen).await;
+            if seen.commits() || saved.is_some() {
                 let text = format!(
-                    "{} stops all members of cluster \"{}\" ({}): the cluster is unavailable from now on",
+                    "{} stops all members of cluster \"{}\" ({}): the cluster is unavailable from now on{}",
                     request.call.title(),
                     request.cluster.name(),
-                    hosts.join(", ")
+                    hosts.join(", "),
+                    saved.map_or_default(|sentence| format!(". {sentence}"))
                 );
                 request.call.run.emit(Event::Warning(text));
             }

@@ -1,11 +1,14 @@
 //! Keeps a task from deleting the last copy of a cluster's data unnoticed.
 //!
 //! In: a task that deletes a data directory, whether its member runs or not. Out: nothing, if another host keeps the data;
-//! else a refusal with `etcd_safeguard`, and without it a snapshot on the controller, or an archive of the files.
+//! else a refusal with `etcd_safeguard`, and without it a snapshot on the controller, or an archive of the files. For
+//! all other tasks, the helper is told which data to watch (`crates/etcd/member/src/last_copy.rs`).
 //!
 //! **Invariant:** a host that cannot be examined never counts as one that keeps the data. What cannot be saved is not deleted.
 //!
 //! Not here: the purges of Quorate's own roles, which move the data aside, and whether the quorum survives (`admission`).
+
+mod saving;
 
 use crate::recognise::{DetectedEffect, Subject};
 use crate::shell::DetectedAction;
@@ -13,29 +16,56 @@ use crate::{Guard, GuardRequest, group};
 use futures::future::join_all;
 use quorate_cluster::{ClusterId, Observation, SeenMember};
 use quorate_observe::EtcdCall;
-use quorate_observe::backups::stores::{self, Store};
-use quorate_observe::backups::{Backups, relative, usual_format};
-use quorate_observe::context::cluster::EtcdContext;
+use quorate_observe::backups::relative;
+use quorate_observe::backups::stores::Store;
+use quorate_observe::context::cluster::{EtcdContext, data_directories, text};
 use quorate_observe::context::refusal::RefusedStep;
-use quorate_observe::senders::Sender;
 use quorate_playbook::program::StepId;
 use quorate_report::Event;
-use quorate_store::file::{self, Facts, Format, Source, Writer};
-use quorate_value::Value;
-use quorate_vars::specified;
+use quorate_run::actions::ActionCall;
+use quorate_value::{Dict, Value, dict};
+use quorate_vars::{TaskScope, specified};
+use saving::Destination;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::OnceCell;
 
 const CODE: &str = "G0126";
+/// Where a host saves data that a task has deleted unannounced.
+const ON_HOST: &str = "/var/backups/quorate/deleted";
 
 /// A step, the item of its loop, and the hosts on which it deletes data.
 type Key = (StepId, usize, BTreeSet<String>);
 
 /// The answers of a run. All hosts of a step get the same, so none deletes its data while that of another is being saved.
 #[derive(Default)]
-pub(crate) struct Answers(Mutex<HashMap<Key, Arc<OnceCell<Result<Unsaved, RefusedStep>>>>>);
+pub(crate) struct Answers {
+    all: Mutex<HashMap<Key, Arc<OnceCell<Result<Unsaved, RefusedStep>>>>>,
+    /// By the step, the item of its loop, and the host.
+    judged: Mutex<HashMap<(StepId, usize, String), Judged>>,
+}
+
+/// A task that is known to delete or move data on a host.
+#[derive(Default)]
+struct Judged {
+    deleted: Vec<String>,
+    is_saved: bool,
+}
+
+impl Answers {
+    fn judged(&self) -> MutexGuard<'_, HashMap<(StepId, usize, String), Judged>> {
+        self.judged.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn on_host(call: &ActionCall<'_>, host: &str) -> (StepId, usize, String) {
+    (call.step.id, call.nth, host.to_owned())
+}
+
+fn is_protected(scope: &TaskScope) -> bool {
+    specified::read(scope, "etcd_safeguard").map_or(true, |it| it.is_some_and(|it| it.is_truthy()))
+}
 
 /// The hosts whose data may be the last copy and is not saved, each with the reason.
 type Unsaved = BTreeMap<String, String>;
@@ -68,6 +98,49 @@ fn with_default<'a>(directories: impl Iterator<Item = &'a String>) -> Vec<String
 }
 
 impl Guard {
+    /// Which data the helper watches during a task, as `last_copy::watch` on the host takes it.
+    pub fn watch(&self, call: &ActionCall<'_>) -> Option<Dict> {
+        if call.check || call.scope.is_of_quorate() {
+            return None;
+        }
+        let of_delegate = call.delegated.map(|host| call.scope.of_delegate(host));
+        let scope = of_delegate.as_ref().unwrap_or(call.scope);
+        let list = |paths: &[String]| paths.iter().map(Value::from).collect::<Value>();
+        let key = on_host(call, call.delegated.unwrap_or(call.host));
+        let judged = self.last_copies.judged().get(&key).map(|it| list(&it.deleted));
+        Some(dict! {
+            "data" => list(&with_default(data_directories(scope).iter())), "folder" => ON_HOST,
+            "log" => text(scope, "etcd_wal").filter(|path| path.starts_with('/')),
+            "fails" => judged.is_none() && is_protected(scope), "judged" => judged,
+        })
+    }
+
+    /// Records that the guard decides about a task that deletes these directories, or only moves data.
+    pub(crate) fn note_judged(&self, call: &ActionCall<'_>, host: &str, deleted: &[String]) {
+        self.last_copies.judged().entry(on_host(call, host)).or_default().deleted = deleted.to_vec();
+    }
+
+    /// Saves a snapshot before a task stops all members. Returns the sentence about it, if one is due. A stop alone loses no data, so
+    /// a failure does not prevent it.
+    pub(crate) async fn save_before_outage(
+        &self,
+        request: &GuardRequest<'_>,
+        seen: &Observation,
+    ) -> Option<String> {
+        let call = request.call;
+        let is_saved =
+            self.last_copies.judged().get(&on_host(call, &request.host)).is_some_and(|it| it.is_saved);
+        let has_keys = seen.members.iter().any(|it| it.status.as_ref().is_some_and(|it| it.revision > 1));
+        if is_saved || !has_keys || call.scope.is_of_quorate() {
+            return None;
+        }
+        let saved = async { Destination::of(call, Some(request))?.save_cluster(request, seen).await };
+        Some(match Box::pin(saved).await {
+            Ok(path) => format!("A snapshot is saved in {}", relative(&path)),
+            Err(why) => format!("No snapshot can be saved: {why}"),
+        })
+    }
+
     /// Decides about a task that deletes these directories. Without a request, nothing is known of the host's cluster.
     pub(crate) async fn keep_last_copy(
         &self,
@@ -85,8 +158,14 @@ impl Guard {
             None => BTreeSet::from([host.clone()]),
         };
         let key = (call.step.id, call.nth, hosts.clone());
-        let answer =
-            self.last_copies.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default().clone();
+        let answer = self
+            .last_copies
+            .all
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(key)
+            .or_default()
+            .clone();
 
         let mut deletion =
             Deletion { guard: self, call, context: EtcdContext::of(call), request, hosts, directories };
@@ -147,9 +226,7 @@ impl Deletion<'_> {
         }
 
         let what = self.what();
-        let is_protected = specified::read(self.call.scope, "etcd_safeguard")
-            .map_or(true, |it| it.is_some_and(|it| it.is_truthy()));
-        if is_protected {
+        if is_protected(self.call.scope) {
             let cure = "to delete it all the same, after it is saved:  -e etcd_safeguard=false";
             let reasons: BTreeSet<String> =
                 unread.iter().map(|it| format!("{}: {}", it.host, it.why)).collect();
@@ -186,6 +263,9 @@ impl Deletion<'_> {
             }
         }
         if !saved.is_empty() {
+            for host in &self.hosts {
+                self.guard.last_copies.judged().entry(on_host(self.call, host)).or_default().is_saved = true;
+            }
             let paths: Vec<String> = saved.iter().map(|path| relative(path)).collect();
             self.warn(format!("{what}. It is saved in {}", paths.join(" and ")));
         }
@@ -256,55 +336,11 @@ impl Deletion<'_> {
         stores.iter().any(|other| other.cluster == store.cluster && other.logged.0 >= store.logged.0)
     }
 
-    /// Where and how data is saved: beside the cluster's backups. Another tool's project gets no file, since git might take it.
-    fn destination(&self) -> Result<(PathBuf, Option<String>, Format, Source), String> {
-        let declared = self.request.as_ref().filter(|request| request.is_declared);
-        let backups = declared.map(|it| Backups::of(&self.context, &it.cluster));
-        let destination = if let Some(backups) = backups {
-            let format = usual_format(&backups.scope())?;
-            (backups.folder.clone(), Some(backups.owner.name.clone()), format, backups.bare_source())
-        } else {
-            let folder = quorate_journal::state_folder().join("deleted");
-            (folder, None, usual_format(self.call.scope)?, Source::default())
-        };
-        if quorate_vars::job::is_transient(&destination.0) {
-            return Err(format!("{} is deleted when this job ends", destination.0.display()));
-        }
-        Ok(destination)
-    }
-
     async fn save_files(&self, host: &str, data: &str) -> Result<PathBuf, String> {
-        let (folder, _, format, _) = self.destination()?;
-        let saved = stores::save_files(&self.context, (host, data), &folder, &format).await;
-        quorate_vars::keep_out_of_git(self.call.scope);
-        saved
+        Destination::of(self.call, self.request.as_ref())?.save_files(host, data).await
     }
 
     async fn save(&self, store: &Store, seen: Option<&Observation>) -> Result<PathBuf, String> {
-        let (folder, name, format, source) = self.destination()?;
-        let name = name.unwrap_or_else(|| store.cluster.to_string());
-        let (path, _reserved) =
-            format.reserve(&folder, &name).await.map_err(|error| format!("{}: {error}", folder.display()))?;
-        quorate_vars::keep_out_of_git(self.call.scope);
-
-        // The files of a member that runs change while they are read.
-        let senders = match (&self.request, seen) {
-            (Some(request), Some(seen)) => {
-                Sender::all(&request.reach, seen, Some(&store.host)).await.unwrap_or_default()
-            }
-            _ => Vec::new(),
-        };
-        let Some(Sender { client, member, .. }) = senders.first().filter(|it| it.member.status.is_some())
-        else {
-            return store
-                .save(&self.context, &path, &format, Facts { source, ..Facts::default() })
-                .await
-                .map(|_| path);
-        };
-        let size = member.status.as_ref().map_or(0, |status| status.db_size);
-        let mut writer = Writer::create(&path, &format, size).map_err(|error| error.to_string())?;
-        let info = file::download(client, &mut writer, &|_| {}).await.map_err(|error| error.to_string())?;
-        tokio::task::block_in_place(|| writer.finish(&info, source)).map_err(|error| error.to_string())?;
-        Ok(path)
+        Destination::of(self.call, self.request.as_ref())?.save_store(store, seen).await
     }
 }

@@ -59,6 +59,36 @@ fn removing_manifest_or_data_stops_a_static_pod() {
 }
 
 #[test]
+fn purges_searches_and_overwrites_count_as_deletions() {
+    let deletes =
+        |module, args: Dict| effects("systemd", module, &args).iter().any(crate::last_copy::is_deletion);
+    for (script, expected) in [
+        ("find /data -mindepth 1 -delete", true),
+        ("find /data -type f -exec rm {} +", true),
+        ("apt-get -y purge etcd-server", true),
+        ("apt remove --purge etcd-server", true),
+        ("dpkg -P etcd-server", true),
+        ("dd if=/dev/zero of=/var/lib/etcd/member/snap/db", true),
+        ("truncate -s 0 /data/etcd/member/snap/db", true),
+        (": >/data/etcd/member/snap/db", true),
+        ("find /data -mtime +30 -delete", false),
+        ("find /var -type l -delete", false),
+        ("apt-get remove etcd-server", false),
+        ("apt-get -s purge etcd-server", false),
+        ("apt-get purge etcd-client", false),
+        ("date >/data/etcd/notes", false),
+    ] {
+        assert_eq!(deletes("shell", dict! {"cmd" => script}), expected, "{script}");
+    }
+    for purge in [true, false] {
+        assert_eq!(
+            deletes("apt", dict! {"name" => "etcd-server", "state" => "absent", "purge" => purge}),
+            purge
+        );
+    }
+}
+
+#[test]
 fn unknown_commands_that_name_the_member_may_stop_it() {
     check(
         "staticpod",
@@ -92,7 +122,6 @@ fn unknown_commands_that_name_the_member_may_stop_it() {
             "crictl pods | grep kube-system | cut -c-13 | xargs crictl stopp",
             "crictl rmp -fa",
             "crictl stop 3f2a",
-            "dd if=/dev/zero of=/var/lib/etcd/member/snap/db",
             "chown -R root /var/lib/etcd",
             "bash /root/reset.sh /var/lib/etcd",
         ],

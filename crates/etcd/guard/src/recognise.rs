@@ -172,7 +172,7 @@ pub(super) fn detected_for(
     let mut detected = of_module(module, args);
     let is_path =
         |name: &&str| args.get(name).is_some_and(|it| it.as_str().is_none_or(|it| it.starts_with('/')));
-    if (runs_commands(module) || PATH_PARAMETERS.iter().any(is_path))
+    if (runs_commands(module) || purges_server(module, args) || PATH_PARAMETERS.iter().any(is_path))
         && let Some(member) = member(args)
     {
         member.add_effects(module, args, &mut detected);
@@ -254,6 +254,14 @@ pub(super) fn package_names(args: &Dict) -> Vec<String> {
         Some(one) => vec![str_of(one)],
     };
     names.iter().flat_map(|name| name.split(',')).map(|name| name.trim().to_owned()).collect()
+}
+
+/// Whether a module purges the package of etcd, which deletes the data in that package's directory.
+pub(super) fn purges_server(module: &str, args: &Dict) -> bool {
+    installs_packages(module)
+        && args.get("purge").and_then(Value::to_bool_loose) == Some(true)
+        && args.get("state").and_then(Value::as_str) == Some("absent")
+        && package_names(args).iter().any(|name| shell::is_server_package(name))
 }
 
 pub(super) fn upgrades_all(args: &Dict) -> bool {

@@ -4,6 +4,7 @@
 
 mod examiner;
 pub mod kubeadm;
+pub mod last_copy;
 pub mod modules;
 mod rollback;
 

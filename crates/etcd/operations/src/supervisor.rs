@@ -16,6 +16,7 @@ use quorate_run::Run;
 use quorate_run::actions::{ActionCall, ActionResult};
 use quorate_run::supervisor::{Interest, Permit, Supervisor};
 use quorate_run::task::TaskFailure;
+use quorate_value::Dict;
 use quorate_vars::{PlayVars, SharedVars};
 use std::sync::{Arc, OnceLock};
 
@@ -111,6 +112,10 @@ impl Supervisor for Etcd {
             })?;
             Ok(permit.map(|permit| Box::new(permit) as Box<dyn Permit>))
         })
+    }
+
+    fn watch(&self, call: &ActionCall<'_>) -> Option<Dict> {
+        self.guard.watch(call)
     }
 
     fn advised<'a>(&'a self, call: &'a ActionCall<'a>, message: &'a str) -> BoxFuture<'a, String> {

@@ -5,6 +5,7 @@
 use super::Module;
 use super::renamed::first_name;
 use quorate_protocol::ContainerName;
+use quorate_value::Dict;
 use std::io;
 use std::net::TcpStream;
 use std::sync::LazyLock;
@@ -17,7 +18,12 @@ pub struct Catalogue {
     pub internal: &'static [(&'static str, &'static dyn Module)],
     /// Connects to a host and a port from inside the network of a container.
     pub connect_in: fn(&ContainerName, &str, u16) -> io::Result<TcpStream>,
+    /// Begins to watch what a job must not lose. It is told whether the job runs programs, which may overwrite any file.
+    pub watch: fn(&Dict, bool) -> AfterJob,
 }
+
+/// Completes the result of a job that was watched.
+pub type AfterJob = Box<dyn FnOnce(&mut Dict)>;
 
 linked::collect!(Catalogue);
 
@@ -37,6 +43,10 @@ pub fn all() -> impl Iterator<Item = &'static dyn Module> {
 
 pub(crate) fn internal(name: &str) -> Option<&'static dyn Module> {
     catalogue().internal.iter().find(|(known, _)| *known == name).map(|(_, module)| *module)
+}
+
+pub(crate) fn watch(request: &Dict, may_overwrite: bool) -> AfterJob {
+    (catalogue().watch)(request, may_overwrite)
 }
 
 /// See [`Catalogue::connect_in`].

@@ -318,11 +318,20 @@ fn run_and_store(
         quorate_protocol::result_store::store_start(keep);
     }
     let directory = job.cwd.clone().filter(|_| job.async_.is_none());
-    let ended = catch_unwind(AssertUnwindSafe(|| match &directory {
-        Some(directory) => {
-            folder::within(Path::new(directory), |place| run_in_directory(place, job, provider, cancel))
+    // the process of an `async` job watches by itself
+    let watch = if job.check || job.async_.is_some() { None } else { job.watch.take() };
+    let ended = catch_unwind(AssertUnwindSafe(|| {
+        let after = watch.map(|request| catalogue::watch(&request, !can_be_tentative(&job)));
+        let mut result = match &directory {
+            Some(directory) => {
+                folder::within(Path::new(directory), |place| run_in_directory(place, job, provider, cancel))
+            }
+            None => run_job(job, provider, cancel),
+        };
+        if let Some(after) = after {
+            after(&mut result);
         }
-        None => run_job(job, provider, cancel),
+        result
     }));
     let ended = ended.map(|result| {
         let result = Value::dict(result);
@@ -468,7 +477,8 @@ fn run_job(job: Job, provider: Arc<dyn ContentProvider>, cancel: &Cancel) -> Dic
     }
 }
 
-fn add_all(result: &mut Dict, key: &str, items: impl Iterator<Item = Value>) {
+/// Appends to a list in a result.
+pub fn add_all(result: &mut Dict, key: &str, items: impl Iterator<Item = Value>) {
     let mut all: Vec<Value> = result.get(key).and_then(Value::as_list).unwrap_or_default().to_vec();
     all.extend(items);
     if !all.is_empty() {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Read, Write};
 
 /// Version of these messages. The controller refuses a helper that names another one in [`Reply::Hello`].
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// The largest frame that either side accepts, in bytes.
 pub const MAX_FRAME: usize = 16 * 1024 * 1024;
@@ -200,6 +200,8 @@ pub struct Job {
     pub async_: Option<AsyncSpec>,
     /// Store the result on the host until the run has succeeded.
     pub keep: Option<crate::result_store::StoreRequest>,
+    /// What must not get lost while the job runs, as the run's supervisor describes it.
+    pub watch: Option<Dict>,
 }
 
 /// Complete content with its hash.

@@ -200,6 +200,7 @@ async fn run_module(
 ) -> Result<Dict, TaskFailure> {
     let short = quorate_playbook::playbook::short_name(name);
     let (mut job, mut blobs) = (job(call, name, args), blobs);
+    job.watch = call.run.supervisor.watch(call);
     match short {
         _ if is_foreign || short == "pip" => job.python = interpreter(call, "python")?,
         // facts need no Python, and the variable may depend on them

@@ -21,13 +21,17 @@ const BLOCK: usize = 1 << 20;
 /// How often the last step is tried.
 const TRIES: usize = 200;
 
+/// The number of the store's last transaction; `None` if the file is no store. It never falls while etcd has the file.
+pub fn transaction(store: &File) -> Option<u64> {
+    metas(store).first().map(|meta| meta.transaction)
+}
+
 /// Copies the store into an empty file that can be read and written.
 pub fn copy(from: &File, to: &File) -> Result<()> {
     let first = Tree::open(from)?.meta;
-    let transaction = || metas(from).first().map(|meta| meta.transaction);
     let mut copy = Copy { to, page_size: first.page_size, changed: BTreeSet::new() };
     copy.all(from)?;
-    if transaction() == Some(first.transaction) {
+    if transaction(from) == Some(first.transaction) {
         return Ok(());
     }
     copy.changed.clear();
@@ -39,7 +43,7 @@ pub fn copy(from: &File, to: &File) -> Result<()> {
         let free_list = Some(u64_at(&tree.meta.fields, 32)?).filter(|id| *id != u64::MAX);
         let copied =
             free_list.into_iter().chain([tree.meta.root]).try_for_each(|id| copy.tree(&tree, id, 0, true));
-        if transaction() == Some(tree.meta.transaction) {
+        if transaction(from) == Some(tree.meta.transaction) {
             copied?;
             to.set_len(to.metadata()?.len().max(tree.size))?;
             return to.write_all_at(&header, 0);

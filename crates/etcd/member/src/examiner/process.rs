@@ -157,7 +157,7 @@ impl Process {
     }
 
     /// Each open file: its path in `/proc`, and what it is.
-    pub(super) fn open_files(self) -> Vec<(std::path::PathBuf, String)> {
+    pub(crate) fn open_files(self) -> Vec<(std::path::PathBuf, String)> {
         let target = |path: std::path::PathBuf| {
             let target = std::fs::read_link(&path).ok()?.display().to_string();
             Some((path, target))
