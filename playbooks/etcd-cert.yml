@@ -155,7 +155,7 @@
         etcd_cert_files: "{{ lookup('quorate.etcd', 'monitored_certificates') }}"
 
 - name: etcd-cert export expiry dates of clients for monitoring
-  hosts: pgsql:!etcd
+  hosts: pgsql:infra:!etcd
   gather_facts: false
   become: true
   tasks:
@@ -163,7 +163,7 @@
         name: etcd_cert
         tasks_from: metric
       vars:
-        etcd_cert_files: [/etc/patroni/tls/patroni.crt]
+        etcd_cert_files: []
 
 - ansible.builtin.import_playbook: etcd-member-timers.yml
 

@@ -8,8 +8,8 @@
 # monitoring) are updated. To remove more than one member, confirm the number: -e etcd_sync_destroy=2. If the run is
 # interrupted, the same command finishes it.
 #
-# Authentication and the members' backup timers are applied, too. Patroni, Prometheus and the controller's backup timer are not set
-# up: the last lines name their playbooks.
+# Authentication and the members' backup timers are applied, too, and certificates that are due are renewed. Patroni, Prometheus and the
+# controller's backup timer are not set up: the last lines name their playbooks.
 ---
 - ansible.builtin.import_playbook: etcd-secrets.yml
 
@@ -144,13 +144,23 @@
     - <<: *steps
       when: etcd_next.is_full | default(false)
 
-    - name: Export the expiry dates of the certificates for monitoring
+    - name: Renew the certificates that Quorate has issued for other Patronis
       ansible.builtin.include_role:
-        name: etcd_cert
-        tasks_from: metric
+        name: etcd_clients
+        tasks_from: certificates
       vars:
-        etcd_cert_files: "{{ etcd_renewal.needed + etcd_renewal.beside + ['/etc/etcd/ca.crt'] }}"
-      when: etcd_textfile_dir | default('') != '' and etcd_runner.has_host
+        etcd_renews_only_ours: true
+      when: groups.etcd_clients is defined and quorate_pigsty is not defined and etcd_runner.has_host
+
+- name: etcd-sync renew the certificates of Patroni and vip-manager
+  hosts: pgsql
+  gather_facts: false
+  become: true
+  ignore_unreachable: true
+  tasks:
+    - ansible.builtin.import_role:
+        name: etcd_cert
+        tasks_from: due
 
 # After the restarts, which may be what a client that does not work is waiting for. If the only clients are etcdctl and
 # Prometheus, the role etcd above is enough.
@@ -170,9 +180,44 @@
         tasks_from: sync
       when: groups.etcd | default([]) | map('extract', hostvars) | selectattr('quorate_pigsty', 'defined') | list == []
 
+- name: etcd-sync export expiry dates for monitoring
+  hosts: etcd
+  gather_facts: false
+  become: true
+  tasks:
+    - when: etcd_textfile_dir | default('') != '' and etcd_runtime | default('') != 'statefulset'
+      block:
+        - name: Read the variables of the member
+          ansible.builtin.include_role:
+            name: etcd
+            tasks_from: assert
+            public: true
+
+        - name: Export the expiry dates of the member's host
+          ansible.builtin.include_role:
+            name: etcd_cert
+            tasks_from: metric
+          vars:
+            etcd_cert_files: "{{ etcd_renewal.needed + etcd_renewal.beside + ['/etc/etcd/ca.crt'] }}"
+
+- name: etcd-sync export expiry dates of clients for monitoring
+  hosts: pgsql:infra:!etcd
+  gather_facts: false
+  become: true
+  ignore_unreachable: true
+  tasks:
+    - name: Export the expiry dates of the client's host
+      ansible.builtin.include_role:
+        name: etcd_cert
+        tasks_from: metric
+      vars:
+        etcd_cert_files: []
+      when: etcd_textfile_dir | default('') != ''
+
 - ansible.builtin.import_playbook: etcd-stale.yml
 
 # It ends with etcd-verify.yml, which also reports what this playbook does not apply.
 - ansible.builtin.import_playbook: etcd-auth.yml
   vars:
     etcd_auth_optional: true
+    etcd_app_renews: "{{ pki_ca_file | default('') == '' }}"    # another CA has to sign first

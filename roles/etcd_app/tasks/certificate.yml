@@ -1,6 +1,6 @@
-# Only `quorate client` and `quorate renew` replace a certificate, since the user has to hand it over.
+# Only `quorate client` and a renewal replace a certificate, since the user has to hand it over.
 #
-#   etcd_app_renews   true: the run is there to renew certificates, or to request them
+#   etcd_app_renews   true: the run renews the certificates that are due, or requests them
 - name: Create the folder of applications
   ansible.builtin.file:
     path: "{{ pki_dir }}/apps"

@@ -13,7 +13,7 @@
     ca: "{{ etcd_paths.ca | first if etcd_node_signs else etcd_ca_dir ~ '/ca.crt' }}"
     ca_key: "{{ etcd_ca_key_of_node.stat.path if etcd_node_signs else etcd_ca_dir ~ '/ca.key' }}"
     renew_days: "{{ etcd_cert_stages.renew_days }}"
-    days: "{{ pki_days | default(730) }}"
+    days: "{{ pki_days | default(3650) }}"
     back_days: "{{ pki_back_days | default(1) }}"
   loop: "{{ lookup('quorate.etcd', 'present_certificates') }}"
   register: etcd_cert_renewed

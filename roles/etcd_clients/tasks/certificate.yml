@@ -12,7 +12,7 @@
     ca: "{{ pki_dir }}/ca.crt"
     ca_key: "{{ pki_dir }}/ca.key"
     renew_days: "{{ lookup('quorate.etcd', 'client_renew_days') }}"
-    days: "{{ pki_days | default(730) }}"
+    days: "{{ pki_days | default(3650) }}"
     back_days: "{{ pki_back_days | default(1) }}"
   register: etcd_client_renewed
   delegate_to: localhost

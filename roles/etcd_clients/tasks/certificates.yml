@@ -14,4 +14,8 @@
   loop: "{{ etcd_client_certificates.certificates | default([]) }}"
   loop_control:
     loop_var: etcd_client_certificate
-  when: pki_ca_file | default('') == '' or etcd_client_certificate.path is not match('/etc/quorate/')    # give.yml has replaced those
+  vars:
+    is_ours: "{{ etcd_client_certificate.path is match('/etc/quorate/') }}"
+  when:
+    - pki_ca_file | default('') == '' or not is_ours    # give.yml has replaced those
+    - is_ours or not etcd_renews_only_ours | default(false)

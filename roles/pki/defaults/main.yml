@@ -3,7 +3,7 @@ pki_dir: "{{ inventory_dir }}/files/pki"    # folder for the CA, keys and certif
 
 pki_ca_name: quorate-ca       # common name of the CA
 pki_ca_days: 7300             # days that the CA is valid; a new CA needs two rolling restarts
-pki_days: 730                 # days that a certificate is valid; etcd needs no restart for a renewed one
+pki_days: 3650                # days that a certificate is valid; etcd needs no restart for a renewed one
 pki_renew_days: 90            # a run renews a certificate that has fewer days left
 pki_back_days: 1              # certificates are valid from this many days before they are issued, since hosts' clocks may be behind the controller's
 pki_new_keys: false           # true: give a host a new key if the controller lacks the one that it uses

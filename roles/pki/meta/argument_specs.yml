@@ -16,7 +16,7 @@ argument_specs:
         description: Days that the private CA is valid.
       pki_days:
         type: int
-        default: 730
+        default: 3650
         description: Days that a certificate of the private CA is valid.
       pki_renew_days:
         type: int

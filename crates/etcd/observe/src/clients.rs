@@ -11,6 +11,7 @@ pub mod authority;
 pub mod certificates;
 mod connections;
 mod credentials;
+mod expiry;
 mod hosts;
 mod kubernetes;
 pub mod logins;
@@ -355,6 +356,7 @@ impl Inspected {
         if let Some(auth) = clients.auth.as_mut().filter(|auth| auth.enabled) {
             auth.members = certificates::member_names(context, cluster, limit).await;
         }
+        clients.first_certificate = Box::pin(expiry::first(context, cluster, seen, &clients.patronis)).await;
         clients.timer = timer(context, cluster).await;
         self.add_edits(context, &mut clients);
         clients

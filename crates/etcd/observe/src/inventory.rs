@@ -84,7 +84,7 @@ pub fn skipped(context: &EtcdContext) -> Option<String> {
     Some(format!("{}: {}", place.trim_end_matches(":0:0"), part.what))
 }
 
-fn limits(scope: &TaskScope) -> Limits {
+pub(crate) fn limits(scope: &TaskScope) -> Limits {
     fn number<T: std::str::FromStr>(scope: &TaskScope, name: &str, default: T) -> T {
         value(scope, name)
             .and_then(|value| quorate_value::str_of(&value).trim().parse().ok())

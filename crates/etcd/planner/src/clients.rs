@@ -63,6 +63,25 @@ pub struct Clients {
     pub releases: Vec<crate::Release>,
     /// The timer on the controller that saves snapshots.
     pub timer: Option<Timer>,
+    /// The certificate that expires first.
+    pub first_certificate: Option<FirstCertificate>,
+}
+
+/// The certificate of a client that expires before those of the others.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+pub struct FirstCertificate {
+    /// The host that has it, or `the controller`.
+    pub host: String,
+    /// Its file there.
+    pub path: String,
+    /// When it expires, in seconds since 1970.
+    pub ends: i64,
+    /// Whole days until then; negative if it has expired.
+    #[serde(skip)]
+    pub days: i64,
+    /// Whether these are fewer than `etcd_check_days`.
+    #[serde(skip)]
+    pub is_due: bool,
 }
 
 /// A host of clients that is taken out of service.

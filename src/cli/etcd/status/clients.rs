@@ -4,7 +4,9 @@
 
 use quorate_planner::clients::apps::App;
 use quorate_planner::clients::kubernetes::{ApiServer, ApiState};
-use quorate_planner::clients::{Api, Clients, ClusterKeys, Patroni, UnitState, WantedClients};
+use quorate_planner::clients::{
+    Api, Clients, ClusterKeys, FirstCertificate, Patroni, UnitState, WantedClients,
+};
 use quorate_planner::known::dotted;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
@@ -22,6 +24,8 @@ pub(super) struct ClientsStatus {
     api_servers: Vec<ApiStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     apps: Vec<App>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) first_certificate: Option<FirstCertificate>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -78,6 +82,7 @@ impl ClientsStatus {
             postgres: clients.clusters().iter().map(cluster).collect(),
             api_servers: clients.api_servers.iter().map(api_status).collect(),
             apps: wanted.apps.clone(),
+            first_certificate: clients.first_certificate.clone(),
         }
     }
 

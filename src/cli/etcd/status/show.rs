@@ -111,6 +111,18 @@ fn block(cluster: &ClusterStatus, look: OutputStyle) -> String {
             format!("{} has {} of former data{lead} {}", former.host, size(former.bytes), paths.join(" "));
         line("aside", &display::one_line(&text));
     }
+    // the table has the members' certificates, which are issued within minutes of the others
+    let of_members = cluster.members.iter().filter_map(|member| member.certificate_ends).min();
+    if let Some(first) = &cluster.clients.first_certificate
+        && of_members.is_some_and(|ends| first.ends < ends - 86400)
+    {
+        let when =
+            if first.days < 0 { "has EXPIRED".to_owned() } else { format!("expires in {} days", first.days) };
+        line(
+            "expiry",
+            &display::one_line(&format!("a client's certificate {when}: {} on {}", first.path, first.host)),
+        );
+    }
     for (label, text) in cluster.clients.lines() {
         line(label, &text);
     }

@@ -28,7 +28,7 @@ static SPEC: Spec =
                 .default_int(90)
                 .doc("Renew only if the certificate has fewer days left."),
             Param::new("days", ParamType::Int)
-                .default_int(730)
+                .default_int(3650)
                 .doc("Days that the new certificate is valid. A renewal never brings the expiry forward."),
             Param::new("back_days", ParamType::Int)
                 .default_int(1)

@@ -472,6 +472,12 @@ pub fn faults(clients: &Clients, wanted: &WantedClients) -> Vec<Fault> {
             }));
         }
     }
+    if let Some(first) = clients.first_certificate.clone().filter(|it| it.is_due) {
+        let fault = Fault::Certificate { host: first.host, path: first.path, days: first.days };
+        if !faults.contains(&fault) {
+            faults.push(fault);
+        }
+    }
     let lacks_primary = |(prefix, keys): &(&String, &ClusterKeys)| {
         keys.leader.is_none()
             && clients.patronis.iter().all(|it| it.prefix != **prefix)
@@ -846,6 +852,7 @@ mod tests {
             (|c, w| { w.schedule = Some(String::new()); c.timer = Some(Timer { unit: "b".into(), schedule: "daily".into(), active: true, failed: false }); }, Omitted, "etcd_backup_schedule is ``", "backup --every 'never' -i x"),
             (|c, _| { pause(c, PauseOwner::Operator); keys(c).leader = None; c.patronis[0].vip = None; }, Attention, "PostgreSQL cluster db has no primary, and gets none", ""),
             (|c, _| c.patronis[1].certificates = vec![("/a".into(), 30), ("/b".into(), 9)], Attention, "the certificate /b, with which a client on r connects to etcd, expires in 9", "renew -i x"),
+            (|c, _| c.first_certificate = Some(crate::clients::FirstCertificate { host: "r".into(), path: "/c".into(), ends: 0, days: 9, is_due: true }), Attention, "the certificate /c, with which a client on r connects to etcd, expires in 9", "renew -i x"),
             (|c, _| unknown(c, Seen::Key("/k".into())), Omitted, "Patroni at x (/k) was not checked", ""),
             (|c, _| unknown(c, Seen::Nothing), Attention, "the clients on x are in an unknown state", ""),
             (|c, _| c.keys.clear(), Omitted, "PostgreSQL cluster db was not checked", ""),

@@ -217,7 +217,7 @@ impl Work<'_> {
                 |name, default| value(self.call.scope, name).and_then(|it| it.as_int()).unwrap_or(default);
             let issued = demand
                 .authority
-                .issue(client.host, days("pki_days", 730), days("pki_back_days", 1))
+                .issue(client.host, days("pki_days", 3650), days("pki_back_days", 1))
                 .map_err(|why| {
                     TaskFailure::action(format!(
                         "cannot issue a certificate for {} on {}: {why}",
