@@ -17,7 +17,7 @@ OF_CLIENTS = "(patroni|ha|vip-manager|kube-apiserver|kube-scheduler|kube-control
 LIFE = [
     "its revision|key /(app/at|pg|service|registry)/.*|key compact_rev_key",
     r"(unit|process .* of) vip-manager-recheck\.service.*",  # for some seconds after a switchover
-    r"/var/backups/quorate/.*|/var/lib/quorate-etcd-backup/[^/]*/(proven|error)|(unit|process .* of) quorate-etcd-backup-.*\.service.*",
+    r"/var/backups/quorate/.*|/var/lib/quorate-etcd-backup/[^/]*/(proven|error|tries)|(unit|process .* of) quorate-etcd-backup-.*\.service.*",
     r"{data}/member/\.identity",  # of that timer, too
     r"(unit|process .* of) quorate-resume-patroni\.service.*",  # it tries again and again while a pause has to stay
     r"key app|/run/app\.written",  # of coredns.sh
