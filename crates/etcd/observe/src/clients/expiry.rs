@@ -13,7 +13,7 @@ use futures::future::join_all;
 use quorate_cluster::{Observation, Scheme};
 use quorate_pki::cert::Certificate;
 use quorate_pki::times;
-use quorate_planner::clients::{FirstCertificate, Patroni};
+use quorate_planner::clients::{FirstCertificate, Patroni, UnitState};
 use std::time::Duration;
 
 /// How long a host may take to show a file.
@@ -36,6 +36,9 @@ pub(super) async fn first(
         all.extend(files.map(|file| (patroni.host.clone(), file.path.clone(), file.text.clone())));
     }
 
+    // the files of the roles are not read with their programs' settings
+    let of_roles = patronis.iter().filter(|it| it.managed && it.state != UnitState::Unreachable);
+    let mut holders: Vec<(String, Holder)> = of_roles.map(|it| (it.host.clone(), Holder::Patroni)).collect();
     if member.client.scheme() == Scheme::Https && !flag(&scope, "etcd_keep") && !Checkout::is_used(context) {
         let operator = std::fs::read_to_string(&cluster.pki.cert).unwrap_or_default();
         all.push(("the controller".to_owned(), crate::backups::relative(&cluster.pki.cert), operator));
@@ -44,11 +47,11 @@ pub(super) async fn first(
         let pki = certificates::folder(&scope, "pki_dir", "files/pki");
         let mut monitors = group(context, "infra");
         monitors.retain(|host| pki.join(format!("etcd/{host}-prometheus.crt")).exists());
-        let holders = (answering.filter(|host| context.has_host(host)).map(|host| (host, Holder::Etcdctl)))
-            .chain(monitors.into_iter().map(|host| (host, Holder::Prometheus)));
-        let found = join_all(holders.map(|(host, holder)| on_host(context, host, holder))).await;
-        all.extend(found.into_iter().flatten());
+        holders.extend(answering.filter(|host| context.has_host(host)).map(|host| (host, Holder::Etcdctl)));
+        holders.extend(monitors.into_iter().map(|host| (host, Holder::Prometheus)));
     }
+    let found = join_all(holders.into_iter().map(|(host, holder)| on_host(context, host, holder))).await;
+    all.extend(found.into_iter().flatten());
 
     let dated = |(host, path, pem): (String, String, String)| {
         Some((Certificate::load(pem.as_bytes()).ok()?.not_after, host, path))
