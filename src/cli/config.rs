@@ -436,9 +436,9 @@ fn validate(settings: &Settings, format: ValidateFormat) -> Result<u8, CommandEr
             let entries =
                 ini.sections.iter().flat_map(|(name, own)| own.entries.iter().map(move |it| (name, it)));
             for (section, (name, entry)) in entries {
-                let is_release =
-                    (section.as_str(), name.as_str()) == quorate_playbook::settings::release::KEY;
-                if is_release || (section.starts_with("galaxy_server.") && SERVER.contains(&name.as_str())) {
+                let is_own =
+                    quorate_playbook::settings::OWN_KEYS.contains(&(section.as_str(), name.as_str()));
+                if is_own || (section.starts_with("galaxy_server.") && SERVER.contains(&name.as_str())) {
                     continue;
                 }
                 let is_of_become = ["sudo", "su", "doas"]

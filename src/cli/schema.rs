@@ -273,7 +273,6 @@ fn definitions() -> Map<String, Value> {
             names.insert((*name).to_owned(), reference.clone());
             names.insert(format!("{}.{name}", spec.collection), reference.clone());
         }
-        names.extend(quorate_module::renamed::later_names(&full).map(|name| (name, reference.clone())));
         if spec.collection == "ansible.builtin" {
             names.insert(format!("ansible.legacy.{}", spec.name), reference);
         }

@@ -35,7 +35,6 @@ targets! {
     template "../../fuzz/fuzz_targets/template.rs",
     vault "../../fuzz/fuzz_targets/vault.rs",
     words "../../fuzz/fuzz_targets/words.rs",
-    xml "../../fuzz/fuzz_targets/xml.rs",
     yaml "../../fuzz/fuzz_targets/yaml.rs",
 }
 

@@ -84,14 +84,14 @@ const PLAY: &str = r#"
     - copy: {content: "{{ {'a': pw, 'wallet': words} | to_nice_yaml }}", dest: "{{ playbook_dir }}/yaml"}
     - copy: {content: "{{ {'a': pw} | to_json }}", dest: "{{ playbook_dir }}/json"}
     - slurp: {src: "{{ playbook_dir }}/json"}
-    - xml: {path: "{{ playbook_dir }}/a.xml", xpath: /a/b, value: "{{ pw }}"}
+    - lineinfile: {path: "{{ playbook_dir }}/a.xml", line: "<b>{{ pw | replace('&', '&amp;') | replace('<', '&lt;') | replace('>', '&gt;') }}</b>"}
     - command: echo {{ pw | urlencode }} {{ pw | e | quote }}
     - command: cat
       args: {stdin: "{{ words | wordwrap(20) }}"}
     - shell: "{{ settings }}\necho it is $B, standalone"
     - copy: {src: key, dest: "{{ playbook_dir }}/copied", mode: "0600"}
     - slurp: {src: "{{ playbook_dir }}/copied"}
-    - patch: {src: change.patch, dest: "{{ playbook_dir }}/patched"}
+    - copy: {src: change.patch, dest: "{{ playbook_dir }}/patched"}
     - command: cat {{ playbook_dir }}/patched
     - debug: {msg: x}
       loop: ["{{ pw }}"]
@@ -126,7 +126,7 @@ const BESIDE: &str = r#"
     - command: "printf 'Authorization: Bearer Wz5Kd8-Pq01'"
     - copy: {content: "machine h login joe password Wz5Kd8-Pq02\n", dest: "{{ playbook_dir }}/netrc"}
     - copy: {content: "<user><password>Wz5Kd8-Pq03</password></user>\n", dest: "{{ playbook_dir }}/xml"}
-    - cronvar: {name: DB_PASSWORD, value: Wz5Kd8-Pq04, cron_file: "{{ playbook_dir }}/cron"}
+    - sysctl: {name: DB_PASSWORD, value: Wz5Kd8-Pq04, sysctl_file: "{{ playbook_dir }}/settings", reload: false}
     - expect: {command: echo x, responses: {"(?i)password for .*": Wz5Kd8-Pq05}}
     - debug: {msg: "{{ user_passwords.joe }}"}
     - command: cat {{ playbook_dir }}/app.conf

@@ -80,12 +80,8 @@ const PLAY: &str = r#"
   vars_files: [vault.yml]
   vars: {url: "https://joe:{{ key }}@127.0.0.1:9/"}
   tasks:
-    - git_config: {name: http.extraheader, value: "Bearer {{ key }}; #", scope: file, file: "{{ playbook_dir }}/config"}
     - pip: {name: "{{ url }}x.whl", extra_args: "-i {{ url }}", executable: "{{ playbook_dir }}/bin/pip"}
-    - make: {target: all, params: {KEY: "{{ key }}"}, chdir: "{{ playbook_dir }}", make: "{{ playbook_dir }}/bin/make"}
     - ansible.posix.mount: {src: //h/x, path: "{{ playbook_dir }}/m", fstype: cifs, opts: "username=joe,password={{ key }}", state: ephemeral}
-    - community.general.apk: {name: x, repository: "{{ url }}"}
-    - community.postgresql.postgresql_ping: {connect_params: {sslpassword: "{{ key }}"}}
 - hosts: box
   gather_facts: false
   vars_files: [vault.yml]
@@ -104,16 +100,10 @@ fn secrets_are_no_arguments_of_programs() {
     vaulted(place.path(), programs.path(), "vault.yml", "key: argument-Secret-43\n");
     std::fs::write(at("play.yml"), PLAY).unwrap();
     std::fs::write(at("hosts"), "here ansible_connection=local\nbox ansible_connection=docker\n").unwrap();
-    let git = Command::new("sh").args(["-c", "command -v git"]).output().unwrap();
-    let git = format!("exec {} \"$@\"", String::from_utf8_lossy(&git.stdout).trim());
     for (name, then) in [
-        ("git", git.as_str()),
         ("pip", "[ \"$1\" != install ] || { echo \"pip $PIP_INDEX_URL $(cat)\" >> got; }"),
-        ("make", "echo \"make $MAKEFLAGS\" >> got"),
         ("mount", "echo \"mount $PASSWD $(cat \"$2\")\" >> got"),
         ("mount.cifs", ""),
-        ("apk", "echo \"apk $(cat \"$2\")\" >> got"),
-        ("psql", "echo \"psql $(cat \"$PGSERVICEFILE\")\" >> got; echo '{}'"),
         ("docker", "shift 3; exec \"$@\""),
     ] {
         let text = format!(
@@ -130,7 +120,7 @@ fn secrets_are_no_arguments_of_programs() {
     let printed = String::from_utf8_lossy(&run.stdout) + String::from_utf8_lossy(&run.stderr);
     let read = |name: &str| std::fs::read_to_string(at(name)).unwrap_or_default();
     let (arguments, got) = (read("arguments"), read("got"));
-    for name in ["git", "pip", "make", "mount", "apk", "psql", "docker"] {
+    for name in ["pip", "mount", "docker"] {
         assert!(
             arguments.lines().any(|line| line.starts_with(&format!("{name} "))),
             "{name}: {arguments}\n{printed}"
@@ -141,13 +131,9 @@ fn secrets_are_no_arguments_of_programs() {
     let url = "https://joe:argument-Secret-43@127.0.0.1:9/";
     for expected in [
         format!("pip {url} {url}x.whl\n"),
-        "make KEY=argument-Secret-43\n".into(),
         format!("mount argument-Secret-43 //h/x {}/m cifs username=joe 0 0\n", place.path().display()),
-        format!("apk {url}\n"),
-        "psql [quorate]\nsslpassword=argument-Secret-43\n".into(),
     ] {
         assert!(got.contains(&expected), "{expected}{got}\n{printed}");
     }
     assert_eq!(read("box"), "argument-Secret-43\n", "{printed}");
-    assert_eq!(read("config"), "[http]\n\textraheader = \"Bearer argument-Secret-43; #\"\n");
 }

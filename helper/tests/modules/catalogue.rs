@@ -1,7 +1,6 @@
 //! The names and parameters of all modules.
 
-use quorate_module::catalogue::{all, find};
-use quorate_module::renamed::later_names;
+use quorate_module::catalogue::all;
 use quorate_module::spec::{ConstValue, Param};
 use std::collections::BTreeSet;
 
@@ -15,18 +14,6 @@ fn names_and_aliases_are_unique() {
         }
     }
     assert_ne!(names, [""; 0]);
-}
-
-#[test]
-fn moved_modules_are_found_by_old_and_new_names() {
-    for name in
-        ["mysql_db", "community.mysql.mysql_db", "ansible.mysql.mysql_db", "ansible.mariadb.mariadb_db"]
-    {
-        assert_eq!(find(name).map(|module| module.spec().name), Some("mysql_db"), "{name}");
-    }
-    assert!(find("ansible.mysql.stat").is_none() && find("ansible.mariadb.mysql_db").is_none());
-    let later: Vec<String> = later_names("community.mysql.mysql_user").collect();
-    assert_eq!(later, ["ansible.mariadb.mariadb_user", "ansible.mysql.mysql_user"]);
 }
 
 #[test]

@@ -3,10 +3,11 @@
 //! `crypto/made` has files that this collection has created; the keys are used only by these tests. `odd.*` are
 //! unusual files from OpenSSL.
 //! `crypto/recorded.jsonl` has the results of its modules when they ran on these files a second time.
-//! `crypto/keys` has keys from the programs in their names; `crypto/keys.txt` has what OpenSSH and OpenSSL read in them.
+//! `crypto/keys` has keys from the programs in their names; `crypto/keys.txt` has the public key that OpenSSL reads in each.
 
 use super::{check, flag, run, text};
-use quorate_pki::{keyfile, openssh, pem};
+use quorate_pki::cert::SigningRequest;
+use quorate_pki::keyfile;
 use quorate_value::{Dict, Value, dict, from_json_str};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -23,12 +24,7 @@ fn copy_recorded_files() -> tempfile::TempDir {
         let name = from.file_name().unwrap().to_string_lossy().into_owned();
         let to = directory.path().join(&name);
         std::fs::copy(&from, &to).unwrap();
-        let mode = match name.rsplit('.').next().unwrap() {
-            "p12" => 0o400,
-            "pem" if name != "dh.pem" => 0o400,
-            "key" | "id_ed25519" | "id_rsa" => 0o600,
-            _ => 0o644,
-        };
+        let mode = if from.extension().is_some_and(|end| end == "key") { 0o600 } else { 0o644 };
         std::fs::set_permissions(&to, std::fs::Permissions::from_mode(mode)).unwrap();
     }
     directory
@@ -289,12 +285,8 @@ fn damaged_requests_and_certificates_are_not_accepted() {
     let mut der = base64::engine::general_purpose::STANDARD.decode(data).unwrap();
     let at = der.windows(2).position(|pair| pair == b"n1").unwrap();
     der[at + 1] = b'2';
-    std::fs::write(path(&directory, "changed.csr"), &der).unwrap();
-    let result = run("openssl_csr_info", dict! {"path" => path(&directory, "changed.csr")});
-    assert_eq!(
-        (text(&result, "msg"), flag(&result, "signature_valid")),
-        ("CSR signature is invalid!", false)
-    );
+    let changed = SigningRequest::load(&der).unwrap();
+    assert!(!changed.signed.is_signed_by(&changed.public).unwrap());
     // if the data is cut off or a byte is changed, it is rejected or its signature is invalid, without a panic
     let certificate = std::fs::read(path(&directory, "p256.full.crt")).unwrap();
     let text = String::from_utf8(certificate).unwrap();
@@ -312,17 +304,16 @@ fn damaged_requests_and_certificates_are_not_accepted() {
 
 #[test]
 fn key_that_is_merely_unsupported_is_replaced_only_by_force() {
-    for (module, name, cure) in [
-        ("openssl_privatekey", "pbes1-encrypted", "openssl pkey -in"),
-        ("openssl_privatekey", "explicit-sec1", "openssl ec -param_enc named_curve"),
-        ("openssl_privatekey", "explicit-pkcs8", "openssl ec -param_enc named_curve"),
-        ("openssl_privatekey", "explicit-sec1-encrypted", "-aes256 -out NEW"),
-        ("openssl_privatekey", "camellia-encrypted", "openssl pkey -in"),
-        ("openssl_privatekey", "der", "-inform DER"),
-        ("openssl_privatekey", "with-byte-order-mark", "openssl pkey -in"),
-        ("openssl_privatekey", "ssh-des3-encrypted", "ssh-keygen -y"),
-        ("openssh_keypair", "ssh-des3-encrypted", "ssh-keygen -p -f"),
-        ("openssh_keypair", "pbes1-encrypted", "openssl pkey -in"),
+    let module = "openssl_privatekey";
+    for (name, cure) in [
+        ("pbes1-encrypted", "openssl pkey -in"),
+        ("explicit-sec1", "openssl ec -param_enc named_curve"),
+        ("explicit-pkcs8", "openssl ec -param_enc named_curve"),
+        ("explicit-sec1-encrypted", "-aes256 -out NEW"),
+        ("camellia-encrypted", "openssl pkey -in"),
+        ("der", "-inform DER"),
+        ("with-byte-order-mark", "openssl pkey -in"),
+        ("ssh-des3-encrypted", "ssh-keygen -y"),
     ] {
         let directory = tempfile::tempdir().unwrap();
         let (file, stored) =
@@ -330,7 +321,7 @@ fn key_that_is_merely_unsupported_is_replaced_only_by_force() {
         std::fs::write(&file, &stored).unwrap();
         let mut args = dict! {
             "path" => file.as_str(),
-            "type" => if module == "openssh_keypair" { "ed25519" } else { "Ed25519" },
+            "type" => "Ed25519",
             "regenerate" => "full_idempotence",
         };
         if name.ends_with("encrypted") {
@@ -350,45 +341,22 @@ fn key_that_is_merely_unsupported_is_replaced_only_by_force() {
 }
 
 #[test]
-fn key_is_created_without_a_file() {
-    let args = dict! {"type" => "Ed25519"};
-    let made = run("openssl_privatekey_pipe", args.clone());
-    assert!(flag(&made, "changed"));
-    let mut again = args;
-    again.insert("content", made.get("privatekey").cloned().unwrap());
-    let kept = run("openssl_privatekey_pipe", again.clone());
-    assert!(!flag(&kept, "changed") && !kept.contains_key("privatekey"));
-    again.insert("return_current_key", true);
-    let shown = run("openssl_privatekey_pipe", again);
-    assert_eq!(shown.get("privatekey"), made.get("privatekey"));
-}
-
-#[test]
-fn keys_of_the_last_release_of_openssl_and_of_openssh_open() {
-    let load = |text: &str, passphrase| match pem::parse(text.as_bytes()).unwrap().as_slice() {
-        [block] if block.label == openssh::LABEL => {
-            openssh::load(&block.data, passphrase).map(|(key, _)| key)
-        }
-        _ => keyfile::load(text.as_bytes(), passphrase),
-    };
+fn keys_of_the_last_release_and_of_openssl_open() {
+    let load = |text: &str, passphrase| keyfile::load(text.as_bytes(), passphrase);
     for line in std::fs::read_to_string(recorded().join("keys.txt")).unwrap().lines() {
         let (name, public) = line.split_once(' ').unwrap();
         let stored = std::fs::read_to_string(recorded().join("keys").join(name)).unwrap();
         let passphrase = name.ends_with("encrypted").then_some("secret");
         let saved_by_user = format!("The key of Jörg:\n{}\nend", stored.trim_end()).replace('\n', " \r\n");
         let key = load(&saved_by_user, passphrase).unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_eq!(openssh::public_line(&key.public().unwrap()).unwrap(), public, "{name}");
+        assert_eq!(quorate_value::hex(&key.public().unwrap().der), public, "{name}");
         assert!(load(&stored, Some("wrong")).is_err(), "{name}");
 
         let format = keyfile::format_of(stored.as_bytes());
-        let written = if stored.contains(openssh::LABEL) {
-            openssh::save(&key, "", passphrase)
-        } else {
-            keyfile::save(&key, format, passphrase)
-        };
+        let written = keyfile::save(&key, format, passphrase);
         let written = String::from_utf8(written.unwrap().to_vec()).unwrap();
         assert_eq!(load(&written, passphrase).unwrap().public(), key.public(), "{name}");
-        if name.starts_with("416bfcab") && passphrase.is_none() && !stored.contains(openssh::LABEL) {
+        if name.starts_with("416bfcab") && passphrase.is_none() {
             assert_eq!(written, stored, "{name}");
         }
     }

@@ -1,14 +1,11 @@
 //! Tests that no parser panics on damaged data. Each file is cut off at each byte and changed at each byte; it may be
 //! read or rejected. The files are the seeds of `fuzz/run`.
 
-use super::run;
 use quorate_ansible::files::archives;
 use quorate_data::wal;
 use quorate_pki::cert::{Certificate, SigningRequest};
-use quorate_pki::crl::Crl;
 use quorate_pki::general::Encoding;
-use quorate_pki::{keyfile, pkcs12, show};
-use quorate_value::{Value, dict};
+use quorate_pki::{keyfile, show};
 use std::io::Cursor;
 use std::path::Path;
 
@@ -43,27 +40,16 @@ fn damaged_certificates_do_not_panic() {
 }
 
 #[test]
-fn damaged_requests_revocation_lists_keys_and_stores_do_not_panic() {
+fn damaged_requests_and_keys_do_not_panic() {
     for bytes in damaged(&seed("certificates/request")[1..]) {
         let Ok(request) = SigningRequest::load(&bytes) else { continue };
         let _shown = show::request(&request, Encoding::Unicode, show::FingerprintSet::One);
-    }
-    for bytes in damaged(&seed("certificates/revoked")[1..]) {
-        let Ok(list) = Crl::load(&bytes) else { continue };
-        let _shown = list.show(Encoding::Unicode, true);
     }
     let key = &seed("certificates/key")[1..];
     assert!(keyfile::load_pkcs8(key).is_ok());
     for bytes in damaged(key) {
         let Ok(key) = keyfile::load_pkcs8(&bytes) else { continue };
         assert!(key.public().is_ok());
-    }
-    let store = &seed("certificates/store")[1..];
-    assert!(pkcs12::load(store, "password").unwrap().key.is_some());
-    for bytes in damaged(store).step_by(7) {
-        // the file has a checksum of its content, so only bytes outside of the content can differ
-        let Ok(store) = pkcs12::load(&bytes, "password") else { continue };
-        assert!(store.key.is_some());
     }
 }
 
@@ -86,54 +72,6 @@ fn damaged_archives_do_not_panic() {
         for bytes in damaged(&whole) {
             let _count = count(bytes);
         }
-    }
-}
-
-#[test]
-fn damaged_xml_and_xpath_do_not_panic() {
-    for name in ["plain", "spaces", "entities", "functions", "axes"] {
-        let text = String::from_utf8(seed(&format!("xml/{name}"))).unwrap();
-        let (xpath, document) = text.split_once('\n').unwrap();
-        let change = |document: &str| {
-            run(
-                "xml",
-                dict! {"xmlstring" => document, "xpath" => "/*", "value" => "new", "attribute" => "new"},
-            )
-        };
-        assert!(change(document).contains_key("xmlstring"), "{name}");
-        for bytes in damaged(document.as_bytes()) {
-            let Ok(document) = String::from_utf8(bytes) else { continue };
-            let result = change(&document);
-            let Some(written) = result.get("xmlstring").and_then(Value::as_str) else { continue };
-            assert!(!change(written).contains_key("failed"), "{document}\n{written}");
-        }
-        for bytes in damaged(xpath.as_bytes()) {
-            let Ok(xpath) = String::from_utf8(bytes) else { continue };
-            run("xml", dict! {"xmlstring" => document, "xpath" => xpath, "count" => true});
-        }
-    }
-}
-
-#[test]
-fn xml_file_is_not_made_unreadable() {
-    const DOCUMENT: &str = "<a xmlns='urn:a'/>";
-    let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, DOCUMENT).unwrap();
-    for (mut args, cause) in [
-        (dict! {"xpath" => "/*/b[@c\u{9e}='1']"}, "Invalid tag name 'c\u{9e}'"),
-        (dict! {"xpath" => "/*/b×"}, "Invalid tag name 'b×'"),
-        (dict! {"xpath" => "/*", "attribute" => "m²", "value" => "1"}, "Invalid tag name 'm²'"),
-        (dict! {"xpath" => "/*", "value" => "\u{1b}[1mbold"}, "the character U+001B"),
-        (dict! {"xpath" => "/*/b[@c='\0']"}, "the character U+0000"),
-        (dict! {"xpath" => "/*", "attribute" => "xmlns", "value" => "urn:b"}, "would not be valid XML"),
-    ] {
-        args.insert("path", file.path().to_str().unwrap());
-        let result = run("xml", args);
-        assert!(
-            result.get("msg").and_then(Value::as_str).is_some_and(|msg| msg.contains(cause)),
-            "{result:?}"
-        );
-        assert_eq!(std::fs::read_to_string(&file).unwrap(), DOCUMENT);
     }
 }
 

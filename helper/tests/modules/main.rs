@@ -58,9 +58,7 @@ fn an_expanded_path_stays_secret() {
 /// The programs of these modules would read the name as an option. Some of them run commands for an option.
 #[test]
 fn a_name_is_never_an_option() {
-    for module in
-        ["apk", "apt", "debconf", "dnf", "group", "hostname", "modprobe", "sysvinit", "timezone", "user"]
-    {
+    for module in ["apt", "debconf", "dnf", "group", "hostname", "modprobe", "sysvinit", "timezone", "user"] {
         let result = check(module, quorate_value::dict! {"name" => "--help"});
         assert!(text(&result, "msg").starts_with("value of name must not begin with `-`"), "{result:?}");
     }

@@ -20,7 +20,7 @@ pub(super) fn check(project: &Project, books: &[Playbook], found: &mut Findings)
     let shared = &project.shared;
     let plays: Vec<_> = books.iter().flat_map(|book| &book.plays).collect();
     let of_tasks = PlayCompiler::silent(shared, TagFilter::default(), None).unusable_plugins(&plays, true);
-    found.diags.extend(of_tasks.own.into_iter().chain(of_tasks.callbacks));
+    found.diags.extend(of_tasks.own.into_iter().chain(of_tasks.warnings));
     found.diags.extend(of_tasks.installed.into_iter().map(as_warning));
     found.in_python.extend(of_tasks.in_python);
 

@@ -32,8 +32,7 @@ pub(crate) fn spec_of(name: &str) -> Option<&'static Spec> {
         }
         all
     });
-    let first = quorate_module::renamed::first_name(name);
-    specs.get(short_name(name)).or_else(|| specs.get(&*first)).copied()
+    specs.get(short_name(name)).copied()
 }
 
 /// Whether a key of a task is a keyword, and not a module.

@@ -171,59 +171,27 @@
   wait_for_connection: {timeout: 300}
 - name: Add a package repository on Fedora or Red Hat Enterprise Linux
   yum_repository: {name: example, description: Example, baseurl: "https://repo.example.com/el9"}
-- name: Allow another user to read a file
-  acl: {path: /etc/pki/etcd.key, entity: patroni, etype: user, permissions: r, state: present}
-- name: Run a command once, in 20 minutes
-  at: {command: systemctl restart chrony, count: 20, units: minutes}
 - name: Add an SSH key for a user
   authorized_key: {user: dba, key: "{{ lookup('file', 'keys/dba.pub') }}"}
 - name: Mount a file system, now and at every boot
   mount: {path: /data, src: /dev/vdb, fstype: xfs, opts: noatime, state: mounted}
-- name: Set an SELinux boolean
-  seboolean: {name: httpd_can_network_connect, state: true, persistent: true}
-- name: Set the mode of SELinux
-  selinux: {policy: targeted, state: enforcing}
 - name: Synchronize a directory from the controller
   synchronize: {src: dashboards/, dest: /etc/grafana/dashboards/, delete: true}
 - name: Set a kernel parameter
   sysctl: {name: vm.overcommit_memory, value: "2", sysctl_file: /etc/sysctl.d/90-db.conf}
-- name: Get the certificate of a server
-  get_certificate: {host: 10.10.10.10, port: 2379, ca_cert: /etc/pki/ca.crt}
-  register: shown
-- name: Create an SSH key pair
-  openssh_keypair: {path: /root/.ssh/id_ed25519, type: ed25519}
 - name: Create a certificate signing request
   openssl_csr:
     path: /etc/pki/etcd.csr
     privatekey_path: /etc/pki/etcd.key
     common_name: etcd-1
     subject_alt_name: ["IP:10.10.10.10", "DNS:etcd-1"]
-- name: Read a certificate signing request
-  openssl_csr_info: {path: /etc/pki/etcd.csr}
 - name: Create a certificate signing request without a file
   openssl_csr_pipe: {privatekey_path: /etc/pki/etcd.key, common_name: etcd-1}
   register: request
-- name: Create Diffie-Hellman parameters
-  openssl_dhparam: {path: /etc/ssl/dhparams.pem, size: 2048}
-- name: Export a key and its certificate as PKCS#12
-  openssl_pkcs12:
-    action: export
-    path: /etc/pki/etcd.p12
-    friendly_name: etcd
-    privatekey_path: /etc/pki/etcd.key
-    certificate_path: /etc/pki/etcd.crt
 - name: Create a private key
   openssl_privatekey: {path: /etc/pki/etcd.key, type: ECC, curve: secp256r1, mode: "0600"}
 - name: Read the properties of a private key
   openssl_privatekey_info: {path: /etc/pki/etcd.key}
-- name: Create a private key without a file
-  openssl_privatekey_pipe: {type: Ed25519}
-  register: secret
-  no_log: true
-- name: Create the public key of a private key
-  openssl_publickey: {path: /etc/pki/etcd.pub, privatekey_path: /etc/pki/etcd.key}
-- name: Read the properties of a public key
-  openssl_publickey_info: {path: /etc/pki/etcd.pub}
 - name: Issue a certificate with your own CA
   x509_certificate:
     path: /etc/pki/etcd.crt
@@ -236,76 +204,14 @@
   x509_certificate_info: {path: /etc/pki/etcd.crt, valid_at: {in_a_month: +30d}}
 - name: Create a self-signed certificate without a file
   x509_certificate_pipe: {csr_path: /etc/pki/etcd.csr, privatekey_path: /etc/pki/etcd.key, provider: selfsigned}
-- name: Create a certificate revocation list
-  x509_crl:
-    path: /etc/pki/ca.crl
-    privatekey_path: /etc/pki/ca.key
-    issuer: {CN: etcd CA}
-    last_update: +0s
-    next_update: +7d
-    revoked_certificates: [{serial_number: 1234, revocation_date: 20260101000000Z}]
-- name: Read a certificate revocation list
-  x509_crl_info: {path: /etc/pki/ca.crl}
-- name: Set the default editor
-  alternatives: {name: editor, path: /usr/bin/vim.basic}
-- name: Install a package on Alpine
-  apk: {name: etcd, update_cache: true}
-- name: Create an archive on the host
-  archive: {path: /data/backup, dest: /var/tmp/backup.tar.gz}
-- name: Allow a program to configure the network
-  capabilities: {path: /usr/local/bin/vip-manager, capability: cap_net_admin+ep}
-- name: Create a file system
-  filesystem: {dev: /dev/vdb, fstype: xfs}
-- name: Open ports in firewalld, now and after a restart
-  firewalld: {port: 2379-2380/tcp, permanent: true, immediate: true, state: enabled}
-- name: Read the active zones of firewalld
-  firewalld_info: {active_zones: true}
-  register: wall
-- name: Set an option of git
-  git_config: {name: user.email, value: ops@example.com, scope: global}
-- name: Add a user for basic authentication
-  htpasswd: {path: /etc/nginx/users, name: ops, password: "{{ ops_password }}", owner: root, group: www-data, mode: "0640"}
-  no_log: true
 - name: Set an option in an INI file
   ini_file: {path: /etc/systemd/system.conf, section: Manager, option: DefaultLimitNOFILE, value: "65536"}
-- name: Prevent the kernel from loading a module
-  kernel_blacklist: {name: nouveau}
-- name: Generate a locale
-  locale_gen: {name: de_CH.UTF-8}
-- name: Create a volume group
-  lvg: {vg: data, pvs: [/dev/vdb]}
-- name: Create a logical volume
-  lvol: {vg: data, lv: etcd, size: 20g}
-- name: Run a make target
-  make: {chdir: /opt/scripts, target: install}
 - name: Load a kernel module, now and at every boot
   modprobe: {name: br_netfilter, persistent: present}
-- name: Set a limit for a user
-  pam_limits: {domain: postgres, limit_type: soft, limit_item: nofile, value: "65536"}
-- name: Create a partition
-  parted: {device: /dev/vdb, number: 1, state: present, fs_type: xfs, part_end: 100%}
-- name: Get the process IDs of a program
-  pids: {name: etcd}
-  register: running
-- name: Read a CSV file on the host
-  read_csv: {path: /etc/hosts.csv, key: name}
-  register: rows
 - name: Shut down the host in a minute
   shutdown: {delay: 60}
-- name: Allow a user to run one command as root
-  sudoers: {name: dba-reload, user: dba, commands: /usr/bin/systemctl reload patroni, nopassword: true}
-- name: Restart a program of supervisord
-  supervisorctl: {name: worker, state: restarted}
 - name: Set the time zone
   timezone: {name: Europe/Zurich}
-- name: Allow clients of etcd in ufw
-  ufw: {rule: allow, port: "2379", proto: tcp, from_ip: 10.10.10.0/24}
-- name: Wake up a machine by Wake-on-LAN
-  wakeonlan: {mac: "52:54:00:12:34:56"}
-- name: Set an extended attribute
-  xattr: {path: /etc/etcd/etcd.conf, namespace: user, key: owner, value: dba}
-- name: Set a value in an XML file
-  xml: {path: /opt/app/server.xml, xpath: "/server/connector[@name='main']/port", value: "8080"}
 - name: Clear the NOSPACE alarm
   etcd_alarm: {alarm: nospace}
 - name: Turn on authentication in etcd
@@ -351,43 +257,3 @@
   etcd_snapshot_sync: {src: backup, dest: "s3://backups/etcd", cluster: etcd, keep: 14, retention: {daily: 30}, encrypted_only: true}
 - name: Create a user with a role
   etcd_user: {name: patroni, roles: [patroni]}
-- name: Set a variable in a crontab
-  cronvar: {name: MAILTO, value: dba@example.com, user: postgres}
-- name: Set an option of a network interface
-  interfaces_file: {iface: eth1, option: mtu, value: "9000"}
-- name: List the ports on which programs listen
-  listen_ports_facts:
-- name: Apply limits to SSH logins
-  pamd: {name: sshd, type: session, control: required, module_path: pam_unix.so, new_type: session, new_control: required, new_module_path: pam_limits.so, state: after}
-- name: Apply a patch to an application
-  patch: {src: fix.patch, basedir: /opt/app, strip: 1}
-- name: Create a PostgreSQL database
-  postgresql_db: {name: app, owner: app, encoding: UTF-8}
-- name: Install a PostgreSQL extension
-  postgresql_ext: {name: pg_stat_statements, db: app}
-- name: Get the version and the databases of a PostgreSQL server
-  postgresql_info: {filter: [version, databases]}
-- name: Check that a PostgreSQL server answers
-  postgresql_ping: {db: postgres}
-- name: Allow a role to read all tables
-  postgresql_privs: {database: app, type: table, objs: ALL_IN_SCHEMA, privs: SELECT, roles: reader}
-- name: Query a PostgreSQL database
-  postgresql_query: {db: app, query: select count(*) from orders}
-  register: orders
-- name: Create a MariaDB database
-  mysql_db: {name: shop, encoding: utf8mb4, login_unix_socket: /run/mysqld/mysqld.sock}
-- name: Query a MariaDB database
-  mysql_query: {login_db: shop, query: "select * from orders where id = %s", positional_args: [7]}
-  register: orders
-- name: Create a MariaDB user with its privileges
-  mysql_user: {name: shop, host: "%", password: "{{ shop_password }}", priv: "shop.*:ALL"}
-- name: Get the package manager of an image-based host
-  rhel_facts:
-- name: Install packages in the image of the host
-  rhel_rpm_ostree: {name: [chrony, haproxy], state: present}
-- name: Upgrade the image, for the next boot
-  rpm_ostree_upgrade:
-- name: Create a PostgreSQL user
-  postgresql_user: {name: app, password: "{{ app_password }}"}
-- name: Add a host to the SSH configuration
-  ssh_config: {user: admin, host: bastion, hostname: 10.10.10.5}

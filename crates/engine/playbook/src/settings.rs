@@ -20,6 +20,10 @@ use quorate_yaml::one_typo;
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Component, Path, PathBuf};
 
+/// The sections and keys of the settings that only Quorate has.
+pub const OWN_KEYS: [(&str, &str); 2] = [release::KEY, ORIGINAL_MODULES];
+const ORIGINAL_MODULES: (&str, &str) = ("quorate", "original_modules");
+
 /// The source of a value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum SettingSource {
@@ -45,6 +49,8 @@ pub struct Settings {
     pub short_names_for_addresses: bool,
     /// `ansible_release`: the release of ansible-core for which the project was written.
     pub release: Option<release::Release>,
+    /// `original_modules`: the built-in modules whose originals run in their place, or `all`.
+    pub original_modules: Vec<String>,
     /// `jinja2_native`, which has an effect only up to ansible-core 2.18.
     pub jinja2_native: bool,
     /// Warnings about the configuration.
@@ -219,6 +225,7 @@ impl Settings {
             of_variable.or_else(|| Some((settings.written(section, key)?.to_owned(), place.clone())))
         };
         let native = given("ANSIBLE_JINJA2_NATIVE", ("defaults", "jinja2_native"));
+        let originals = given("QUORATE_ORIGINAL_MODULES", ORIGINAL_MODULES).unwrap_or_default().0;
         if let Some((text, from)) = given(release::VARIABLE, release::KEY) {
             let Some(release) = release::Release::parse(&text).filter(|release| release.is_known()) else {
                 return Err(SettingsError::Value {
@@ -229,6 +236,8 @@ impl Settings {
             };
             settings.release = Some(release);
         }
+        settings.original_modules =
+            originals.replace(',', " ").split_whitespace().map(str::to_owned).collect();
         settings.jinja2_native = native.is_some_and(|(text, _)| is_true(&text));
         Ok(settings)
     }
@@ -469,7 +478,7 @@ fn find(env: &dyn Fn(&str) -> Option<String>, cwd: &Path, warnings: &mut Vec<Str
 
 /// Unknown sections and keys that differ from a known one by a single typo.
 fn find_typos(ini: &Ini) -> Vec<String> {
-    let known = || KEYS.iter().flat_map(|key| key.ini.iter().copied()).chain([release::KEY]);
+    let known = || KEYS.iter().flat_map(|key| key.ini.iter().copied()).chain(OWN_KEYS);
     let is_section = |name: &str| known().any(|(section, _)| section == name);
     let mut found = BTreeSet::new();
     let names =

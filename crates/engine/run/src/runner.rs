@@ -145,7 +145,7 @@ impl Runner {
         if !self.run.shared.options.lenient {
             errors.next().map_or(Ok(()), Err)?;
         }
-        for warning in errors.chain(found.callbacks) {
+        for warning in errors.chain(found.warnings) {
             quorate_report::display::warning(&warning.one_line());
         }
         self.run.shared.check_sources(plays.iter().copied(), self.compiler.limit.as_ref())

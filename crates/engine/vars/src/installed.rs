@@ -85,10 +85,10 @@ mod tests {
 
     #[test]
     fn only_unknown_names_and_choices_ask_for_the_installed_module() {
-        let archive = spec("community.general.archive");
-        assert!(!is_wanted(archive, &dict! {"path" => "/a", "format" => "gz", "mode" => "0600"}));
-        assert!(is_wanted(archive, &dict! {"path" => "/a", "format" => "newer"}));
-        assert!(is_wanted(archive, &dict! {"path" => "/a", "newer" => true}));
+        let ini_file = spec("community.general.ini_file");
+        assert!(!is_wanted(ini_file, &dict! {"path" => "/a", "state" => "absent", "mode" => "0600"}));
+        assert!(is_wanted(ini_file, &dict! {"path" => "/a", "state" => "newer"}));
+        assert!(is_wanted(ini_file, &dict! {"path" => "/a", "newer" => true}));
         assert!(!is_wanted(spec("copy"), &dict! {"dest" => "/a", "newer" => true}));
     }
 

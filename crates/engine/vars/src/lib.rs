@@ -11,6 +11,7 @@ mod levels;
 mod lookups;
 mod magic;
 pub mod memory;
+pub mod originals;
 mod own_plugins;
 mod password;
 mod plugins;

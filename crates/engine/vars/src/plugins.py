@@ -252,6 +252,8 @@ def answer_to(question: dict[str, Any]) -> Any:
     add_folders(question["folders"])
     if question["do"] == "find":
         return load_plugin(question) is not None
+    if question["do"] == "file":
+        return load_plugin(question)
     if question["do"] == "options":
         return documented_options(question)
     # of the result of a test, only its truth counts

@@ -40,6 +40,10 @@ pub struct Plugins {
     released: Condvar,
     /// The documented options of installed modules, by their names.
     options: Mutex<HashMap<String, Value>>,
+    /// The files of installed modules, by their names.
+    files: Mutex<HashMap<String, PathBuf>>,
+    /// What has been printed about the choice of modules.
+    notices: Mutex<BTreeSet<String>>,
     /// The kinds and names of the filters and tests that were found for a template.
     used: Mutex<BTreeSet<(String, String)>>,
 }
@@ -63,6 +67,8 @@ impl Plugins {
             pool: Mutex::default(),
             released: Condvar::new(),
             options: Mutex::default(),
+            files: Mutex::default(),
+            notices: Mutex::default(),
             used: Mutex::default(),
         });
         let registered = Arc::downgrade(&plugins);
@@ -114,6 +120,22 @@ impl Plugins {
             self.send_request(request, None).and_then(Result::ok).unwrap_or_default()
         });
         options.as_dict().is_some_and(|options| installed::accepts(options, args))
+    }
+
+    /// The file of an installed module.
+    pub fn module_file(&self, name: &str) -> Option<PathBuf> {
+        let mut known = lock(&self.files);
+        if !known.contains_key(name) {
+            let found =
+                self.send_request(dict! { "do" => "file", "kind" => "module", "name" => name }, None)?;
+            known.insert(name.to_owned(), found.ok()?.as_str()?.into());
+        }
+        known.get(name).cloned()
+    }
+
+    /// Whether this is the first call with this text.
+    pub fn is_new_notice(&self, text: &str) -> bool {
+        lock(&self.notices).insert(text.to_owned())
     }
 
     /// Runs a plug-in. `None` if the controller has no ansible-core.

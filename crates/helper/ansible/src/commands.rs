@@ -5,6 +5,5 @@ pub mod command;
 pub mod expect;
 pub mod foreign;
 pub mod kept;
-pub mod make;
 pub mod ping;
 pub mod script;

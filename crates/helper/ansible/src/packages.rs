@@ -1,6 +1,5 @@
 //! Software from package managers and repositories.
 
-pub mod apk;
 pub mod apt;
 pub mod apt_get;
 pub mod apt_key;
@@ -12,12 +11,8 @@ pub mod dnf;
 pub mod dpkg;
 pub mod dpkg_selections;
 pub mod git;
-pub mod git_config;
 pub mod package;
 pub mod pip;
-pub mod rhel_facts;
-pub mod rhel_rpm_ostree;
 pub mod rpm_key;
-pub mod rpm_ostree_upgrade;
 pub mod subversion;
 pub mod yum_repository;

@@ -45,20 +45,10 @@ const EDITS: &[Edit] = &[
     edit("ini_file", r#"{"path": "DIR/f", "section": "é", "option": "city", "value": "Zürich"}"#, "a% = ~", ("[é]\ncity = Bern", "[é]\ncity = Zürich")),
     edit("cron", r#"{"cron_file": "DIR/f", "user": "root", "name": "é", "job": "/new"}"#, "0 3 * * * root /srv/~", ("#Ansible: é\n* * * * * root /old", "#Ansible: é\n* * * * * root /new")),
     edit("cron", r#"{"name": "é", "job": "/new"}"#, "0 3 * * * /srv/~", ("#Ansible: é\n* * * * * /old", "#Ansible: é\n* * * * * /new")),
-    edit("cronvar", r#"{"cron_file": "DIR/f", "user": "root", "name": "CITY", "value": "Zürich"}"#, "0 3 * * * root /srv/~", ("CITY=Bern", "CITY=Zürich")),
     edit("sysctl", r#"{"sysctl_file": "DIR/f", "name": "a.b", "value": "2", "reload": false}"#, "# ~", ("a.b=1", "a.b=2")),
-    edit("pam_limits", r#"{"dest": "DIR/f", "domain": "a", "limit_type": "soft", "limit_item": "nofile", "value": "2"}"#, "# ~", ("a\tsoft\tnofile\t1", "a\tsoft\tnofile\t2")),
-    edit("htpasswd", r#"{"path": "DIR/f", "name": "jörg", "state": "absent"}"#, "u~:x", ("jörg:x", "")),
     edit("known_hosts", r#"{"path": "DIR/f", "name": "h", "state": "absent"}"#, "other% ssh-ed25519 AAAA ~", ("h ssh-ed25519 AAAA", "")),
     edit("authorized_key", r#"{"path": "DIR/f", "user": "root", "manage_dir": false, "key": "ssh-ed25519 AAAA", "state": "absent"}"#, "ssh-ed25519 BBB% ~", ("ssh-ed25519 AAAA jörg", "")),
-    edit("kernel_blacklist", r#"{"blacklist_file": "DIR/f", "name": "m", "state": "absent"}"#, "# ~", ("blacklist m", "")),
     edit("mount", r#"{"fstab": "DIR/f", "path": "/no/such", "state": "absent_from_fstab"}"#, "/dev/a /srv/~ ext4 defaults 0 0", ("/dev/b /no/such ext4 defaults 0 0", "")),
-    edit("ssh_config", r#"{"ssh_config_file": "DIR/f", "host": "h", "port": "2"}"#, "Host o%\n    User ~", ("Host h\n    Port 1", "Host h\n    port 2")),
-    edit("interfaces_file", r#"{"dest": "DIR/f", "iface": "e", "option": "mtu", "value": "2"}"#, "# ~", ("iface e inet manual\n    mtu 1", "iface e inet manual\n    mtu 2")),
-    edit("pamd", r#"{"path": "DIR", "name": "f", "type": "auth", "control": "required", "module_path": "a.so", "state": "absent"}"#, "# ~", ("auth required a.so", "")),
-    edit("selinux", r#"{"configfile": "DIR/f", "state": "disabled"}"#, "# ~", ("SELINUX=enforcing", "SELINUX=disabled")),
-    edit("git_config", r#"{"scope": "file", "file": "DIR/f", "name": "a.city", "value": "Zürich"}"#, "[o%]\n\tcity = ~", ("[a]\n\tcity = Bern", "[a]\n\tcity = Zürich")),
-    edit("git_config", r#"{"scope": "file", "file": "DIR/f", "name": "a.city", "state": "absent"}"#, "[o%]\n\tcity = ~", ("[a]\n\tb = c\n\tcity = Bern", "[a]\n\tb = c")),
     Edit { file: "r/config", ..edit("git", r#"{"dest": "DIR/r", "bare": true, "repo": "http://u:p@new/r"}"#, "[o%]\n\tcity = ~", ("[remote \"origin\"]\n\turl = http://old/r", "[remote \"origin\"]\n\turl = http://u:p@new/r")) },
     Edit { file: "f.repo", ..edit("yum_repository", r#"{"reposdir": "DIR", "file": "f", "name": "r", "state": "absent"}"#, "[o%]\nname = ~\n", ("[r]\nname = é\n", "")) },
 ];
@@ -67,7 +57,6 @@ const EDITS: &[Edit] = &[
 #[rustfmt::skip] // read in rows
 const EDITS_IN_ETC: &[Edit] = &[
     Edit { file: "apt/sources.list", ..edit("apt_repository", r#"{"repo": "deb http://a b c", "state": "absent", "update_cache": false}"#, "deb http://o% b c # ~", ("deb http://a b c", "")) },
-    Edit { file: "locale.gen", ..edit("locale_gen", r#"{"name": "de_CH.UTF-8"}"#, "# ~", ("# de_CH.UTF-8 UTF-8", "de_CH.UTF-8 UTF-8")) },
     edit("etcd_setting", r#"{"settings": {"name": "b"}}"#, "# ~", ("ETCD_NAME=a", "ETCD_NAME=b")),
 ];
 
@@ -131,8 +120,6 @@ fn folder_with_programs() -> tempfile::TempDir {
         ("crontab", crontab),
         ("git", git),
         ("sysctl", "exit 1"),
-        ("locale", "sed -n 's/^\\(de_CH.UTF-8\\) .*/\\1/p' /etc/locale.gen"),
-        ("locale-gen", ""),
         (
             "systemctl",
             "echo 'EnvironmentFiles=/etc/f (ignore_errors=no)'; echo 'ExecStart={ argv[]=/no/etcd ; }'",
@@ -190,11 +177,7 @@ fn check(edits: &[Edit], folder: &Path) {
             let outcomes =
                 results.each_ref().map(|result| (is_set(result, "failed"), is_set(result, "changed")));
             let written = std::fs::read(&path).unwrap();
-            // `pamd` notes the time of its edit, as it does under ansible-core
-            let lines = written
-                .split_inclusive(|byte| *byte == b'\n')
-                .filter(|line| !line.starts_with(b"# Updated by Ansible"));
-            let (found, expected) = (lines.collect::<Vec<_>>().concat(), file(edit.own.1));
+            let (found, expected) = (written, file(edit.own.1));
             (found != expected || outcomes != [(false, true), (false, false)]).then(|| {
                 let (found, expected) = (found.escape_ascii(), expected.escape_ascii());
                 format!(
@@ -212,8 +195,7 @@ fn a_file_in_utf16_is_refused() {
     let folder = folder_with_programs();
     // these modules edit it as bytes, as in ansible-core, or leave that to another program
     let is_left_out = |edit: &Edit| {
-        matches!(edit.module, "replace" | "lineinfile" | "blockinfile" | "git_config" | "git")
-            || !edit.args.contains("DIR")
+        matches!(edit.module, "replace" | "lineinfile" | "blockinfile" | "git") || !edit.args.contains("DIR")
     };
     for edit in EDITS.iter().filter(|edit| !is_left_out(edit)) {
         let path = folder.path().join(edit.file);
@@ -246,32 +228,12 @@ fn blockinfile_ends_a_line_at_a_lone_carriage_return() {
     }
 }
 
-/// XML with such a byte is no document, so it cannot be edited.
-#[test]
-fn xml_refuses_a_foreign_byte_with_its_line() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("f");
-    let args = r#"{"path": "DIR/f", "xpath": "/a/c", "value": "2"}"#;
-    let document = b"<a>\n<b>K\xf6ln</b><c>1</c></a>";
-    std::fs::write(&path, document).unwrap();
-    let result = run("xml", args, folder.path());
-    let message = result.get("msg").and_then(Value::as_str).unwrap();
-    assert!(
-        is_set(&result, "failed") && message.contains("/f:2: ") && message.contains("0xf6"),
-        "{result:?}"
-    );
-    assert_eq!(std::fs::read(&path).unwrap(), document);
-    std::fs::write(&path, [b"<?xml version='1.0' encoding='ISO-8859-1'?>", &document[..]].concat()).unwrap();
-    run("xml", args, folder.path());
-    assert!(std::fs::read_to_string(&path).unwrap().contains("<b>Köln</b><c>2</c>"));
-}
-
 #[test]
 fn each_module_that_edits_a_file_is_tested() {
     for module in quorate_ansible::MODULES.iter().filter(|module| module.edits_a_file()) {
         let name = module.spec().name;
         assert!(
-            name == "xml" || EDITS.iter().chain(EDITS_IN_ETC).any(|edit| edit.module == name),
+            EDITS.iter().chain(EDITS_IN_ETC).any(|edit| edit.module == name),
             "{name} has no row in EDITS"
         );
     }

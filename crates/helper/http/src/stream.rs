@@ -144,15 +144,6 @@ impl HttpStream {
         }
     }
 
-    /// Sets the maximum time without progress.
-    pub fn set_timeout(&mut self, time: Duration) {
-        match self {
-            HttpStream::Plain(socket) => socket.timeout = time,
-            #[cfg(feature = "https")]
-            HttpStream::Tls(stream) => stream.sock.timeout = time,
-        }
-    }
-
     /// Connects to the server of a request, through a proxy if there is one.
     pub(super) fn open(
         request: &HttpRequest,

@@ -14,10 +14,3 @@ pub fn first_name(name: &str) -> Cow<'_, str> {
         |(current, original): &(&str, &str)| Some(format!("{original}{}", name.strip_prefix(current)?));
     MOVED.iter().find_map(to_original).map_or(Cow::Borrowed(name), Cow::Owned)
 }
-
-/// The names of a module in the collections that it was moved to; `full` is its original full name.
-pub fn later_names(full: &str) -> impl Iterator<Item = String> {
-    MOVED
-        .iter()
-        .filter_map(move |(current, original)| Some(format!("{current}{}", full.strip_prefix(original)?)))
-}

@@ -109,6 +109,8 @@ pub struct Param {
     pub newer: bool,
     /// The module passes it to a program as a name, so it must not begin with `-`, as an option does.
     pub operand: bool,
+    /// The values that the module refuses, although its original supports them; if empty, each value that is true.
+    pub refused: Option<&'static [&'static str]>,
     /// One or two sentences for the reference page.
     pub doc: &'static str,
 }
@@ -148,6 +150,7 @@ impl Param {
             hidden: false,
             newer: false,
             operand: false,
+            refused: None,
             doc: "",
         }
     }
@@ -236,6 +239,11 @@ impl Param {
     /// Refuses values that begin with `-`, which a program would read as options.
     pub const fn operand(mut self) -> Self {
         self.operand = true;
+        self
+    }
+    /// Sets [`Param::refused`]: with such a value, the original runs the task if it is installed.
+    pub const fn only_in_original(mut self, values: &'static [&'static str]) -> Self {
+        self.refused = Some(values);
         self
     }
     /// Marks the value as not secret although the name looks like one of a secret.

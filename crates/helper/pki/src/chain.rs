@@ -3,15 +3,6 @@
 use super::cert::Certificate;
 use super::{PkiError, ext, pem};
 
-/// The certificates of a server.
-#[derive(Debug, Clone)]
-pub struct ServerCertificates {
-    /// Its certificate, followed by those that lead to a CA.
-    pub certificates: Vec<Certificate>,
-    /// Whether the server signed a handshake with the key of its certificate.
-    pub holds_key: bool,
-}
-
 /// Reads all certificates of a PEM file.
 pub fn load_all(content: &[u8]) -> Result<Vec<Certificate>, PkiError> {
     let blocks = pem::parse(content)?;

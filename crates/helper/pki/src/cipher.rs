@@ -5,7 +5,6 @@ use super::{PkiError, pem, random};
 use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::{BlockModeDecrypt as _, BlockModeEncrypt as _, KeyIvInit as _};
 use md5::Digest as _;
-use pkcs8::der::{Decode as _, Encode as _};
 use pkcs8::pkcs5::pbes2::{Kdf, Parameters};
 use pkcs8::pkcs5::{self, EncryptionScheme};
 use zeroize::Zeroizing;
@@ -20,7 +19,7 @@ fn wrong() -> PkiError {
 }
 
 /// The parameters of a key derivation come from a file. They are limited, so that it cannot take hours.
-pub(crate) fn too_costly() -> PkiError {
+fn too_costly() -> PkiError {
     PkiError::new("the cost of the key derivation exceeds the limit")
 }
 
@@ -35,8 +34,6 @@ pub enum Cipher {
     Aes256,
     /// Triple DES.
     Des3,
-    /// RC2 with 40 or 128 bits, only for reading old files.
-    Rc2,
 }
 
 impl Cipher {
@@ -52,7 +49,7 @@ impl Cipher {
 
     fn key_length(self) -> usize {
         match self {
-            Cipher::Aes128 | Cipher::Rc2 => 16,
+            Cipher::Aes128 => 16,
             Cipher::Aes192 | Cipher::Des3 => 24,
             Cipher::Aes256 => 32,
         }
@@ -73,7 +70,6 @@ impl Cipher {
             Cipher::Aes192 => with!(aes::Aes192),
             Cipher::Aes256 => with!(aes::Aes256),
             Cipher::Des3 => with!(des::TdesEde3),
-            Cipher::Rc2 => with!(rc2::Rc2),
         }))
     }
 }
@@ -84,21 +80,9 @@ fn encrypt_aes256(key: &[u8], iv: &[u8], data: &[u8]) -> Vec<u8> {
         .encrypt_padded_vec::<Pkcs7>(data)
 }
 
-/// Encrypts data with triple DES, for old programs.
-pub fn encrypt_des3(key: &[u8], iv: &[u8], data: &[u8]) -> Vec<u8> {
-    cbc::Encryptor::<des::TdesEde3>::new_from_slices(key, iv)
-        .expect("key and vector have the cipher's lengths")
-        .encrypt_padded_vec::<Pkcs7>(data)
-}
-
 /// The error for parameters of an encryption that the crate `pkcs8` does not take.
 pub(crate) fn unsupported(why: impl std::fmt::Display) -> PkiError {
     PkiError(format!("its encryption is damaged or not supported ({why}){CONVERSION}"))
-}
-
-/// Reads the AlgorithmIdentifier that describes an encryption.
-pub fn scheme(algorithm: &[u8]) -> Result<EncryptionScheme, PkiError> {
-    EncryptionScheme::from_der(algorithm).map_err(unsupported)
 }
 
 /// Decrypts data that was encrypted with PBES2.
@@ -128,12 +112,6 @@ pub(crate) fn new_parameters(rounds: u32) -> Result<Parameters, PkiError> {
 
 fn not_encrypted(why: impl std::fmt::Display) -> PkiError {
     PkiError(format!("could not encrypt: {why}"))
-}
-
-/// Encrypts data with [`new_parameters`]. Returns the AlgorithmIdentifier and the encrypted data.
-pub fn encrypt(passphrase: &[u8], rounds: u32, data: &[u8]) -> Result<(Vec<u8>, Vec<u8>), PkiError> {
-    let scheme = EncryptionScheme::from(new_parameters(rounds)?);
-    Ok((scheme.to_der().map_err(not_encrypted)?, scheme.encrypt(passphrase, data).map_err(not_encrypted)?))
 }
 
 /// Derives the key for OpenSSL's old format, by repeated MD5.
@@ -179,6 +157,7 @@ pub fn encrypt_old(label: &'static str, passphrase: &[u8], data: &[u8]) -> Resul
 mod tests {
     use super::*;
     use crate::der;
+    use pkcs8::der::Decode as _;
 
     const PBES2: &str = "1.2.840.113549.1.5.13";
     const PBKDF2: &str = "1.2.840.113549.1.5.12";
@@ -190,7 +169,11 @@ mod tests {
         let kdf = der::sequence(&[der::oid(kdf), der::sequence(&[der::octets(salt), numbers])]);
         let cipher = der::sequence(&[der::oid(AES256), der::octets(&[0; 16])]);
         let algorithm = der::sequence(&[der::oid(PBES2), der::sequence(&[kdf, cipher])]);
-        scheme(&algorithm).and_then(|scheme| decrypt(&scheme, b"password", &[0; 16])).unwrap_err().0
+        EncryptionScheme::from_der(&algorithm)
+            .map_err(unsupported)
+            .and_then(|scheme| decrypt(&scheme, b"password", &[0; 16]))
+            .unwrap_err()
+            .0
     }
 
     #[test]

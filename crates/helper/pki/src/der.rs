@@ -31,8 +31,6 @@ pub const IA5: u8 = 0x16;
 pub const UTC_TIME: u8 = 0x17;
 /// GeneralizedTime.
 pub const TIME: u8 = 0x18;
-/// ENUMERATED.
-pub const ENUMERATED: u8 = 0x0a;
 /// SEQUENCE.
 pub const SEQUENCE: u8 = 0x30;
 /// SET.

@@ -11,7 +11,7 @@ pub use digest::{Digest, FINGERPRINTS, fingerprint};
 use super::der::{self, DerError, DerReader};
 use super::{PkiError, pem, random};
 use rsa::traits::{PrivateKeyParts as _, PublicKeyParts as _};
-use rsa::{BoxedUint, Oaep, Pkcs1v15Sign, PrivateKey as RsaPrivateKey, Pss, PublicKey as RsaPublicKey};
+use rsa::{BoxedUint, Pkcs1v15Sign, PrivateKey as RsaPrivateKey, Pss, PublicKey as RsaPublicKey};
 use zeroize::Zeroizing;
 
 pub(crate) const RSA: &str = "1.2.840.113549.1.1.1";
@@ -83,14 +83,6 @@ impl PrivateKey {
             KeySpec::Ed25519 => PrivateKey::Ed25519(Zeroizing::new(random::<32>()?.to_vec())),
             KeySpec::X25519 => PrivateKey::X25519(Zeroizing::new(random::<32>()?.to_vec())),
         })
-    }
-
-    /// Creates an RSA key from its numbers. An error if they do not belong together.
-    pub fn from_rsa(n: &[u8], e: &[u8], d: &[u8], primes: [&[u8]; 2]) -> Result<PrivateKey, PkiError> {
-        let number = |bytes: &[u8]| to_uint(bytes);
-        let primes = primes.iter().map(|prime| number(prime)).collect();
-        let key = RsaPrivateKey::from_components(number(n), number(e), number(d), primes);
-        key.map(|key| PrivateKey::Rsa(Box::new(key))).map_err(|_| PkiError::new("Invalid private key"))
     }
 
     /// Creates a key on a curve from its secret number, which files have with and without leading zeros.
@@ -201,14 +193,6 @@ fn seed32(seed: &[u8]) -> Result<Zeroizing<[u8; 32]>, PkiError> {
     <[u8; 32]>::try_from(seed)
         .map(Zeroizing::new)
         .map_err(|_| PkiError::new("An X25519/Ed25519 private key is 32 bytes long"))
-}
-
-/// Encrypts a few bytes for an RSA key, with OAEP and SHA-1.
-pub fn encrypt_oaep(n: &[u8], e: &[u8], text: &[u8]) -> Result<Vec<u8>, PkiError> {
-    let wrong =
-        |error: rsa::Error| PkiError::new(format!("could not encrypt with the server's public key: {error}"));
-    let key = RsaPublicKey::new_with_size_limits(to_uint(n), to_uint(e), 1024..=16384).map_err(wrong)?;
-    key.encrypt(&mut rng(), Oaep::<sha1::Sha1>::new(), text).map_err(wrong)
 }
 
 fn to_uint(bytes: &[u8]) -> BoxedUint {
@@ -395,12 +379,4 @@ fn pss_digest(mut parameters: DerReader<'_>) -> Result<Digest, PkiError> {
         return Digest::by_oid(&oid).ok_or_else(|| PkiError(format!("the digest {oid} is not supported")));
     }
     Ok(Digest::Sha1)
-}
-
-/// A safe prime with this number of bits, big-endian: half of it, rounded down, is a prime, too.
-pub fn safe_prime(bits: usize) -> Result<Vec<u8>, PkiError> {
-    let bits = u32::try_from(bits).ok().filter(|bits| *bits <= 16384);
-    let bits = bits.ok_or_else(|| PkiError::new("primes of more than 16384 bits are not supported"))?;
-    let prime: BoxedUint = crypto_primes::random_prime(&mut rng(), crypto_primes::Flavor::Safe, bits);
-    Ok(der::strip(&prime.to_be_bytes()).to_vec())
 }

@@ -3,7 +3,7 @@
 //! The crates `pkcs8`, `rsa` and `sec1` read and write the structures; this file chooses among them.
 
 use super::key::{Curve, EC, ED25519, PrivateKey, RSA, SecretBytes, X25519};
-use super::{PkiError, cipher, der, openssh, pem};
+use super::{PkiError, cipher, der, pem};
 use pkcs8::der::asn1::{AnyRef, OctetStringRef};
 use pkcs8::der::{Decode as _, Encode as _};
 use pkcs8::{AlgorithmIdentifierRef, EncryptedPrivateKeyInfoRef, ObjectIdentifier, PrivateKeyInfoRef};
@@ -55,7 +55,7 @@ pub fn refuse_to_replace(content: &[u8], name: &str, error: &LoadError) -> Resul
         _ => return Ok(()),
     };
     let file = quorate_system::shlex::quote(name);
-    let command = if has(openssh::LABEL) {
+    let command = if has(OPENSSH_LABEL) {
         // it writes the default encryption
         (why.0 != IS_OF_OPENSSH).then(|| format!("ssh-keygen -p -f {file}"))
     } else if is_der(content) {
@@ -81,6 +81,7 @@ pub fn refuse_to_replace(content: &[u8], name: &str, error: &LoadError) -> Resul
     )))
 }
 
+const OPENSSH_LABEL: &str = "OPENSSH PRIVATE KEY";
 const IS_OF_OPENSSH: &str = "it is in OpenSSH's format, for which there is the module openssh_keypair. `ssh-keygen -y -f FILE` \
                              prints its public key, and `ssh-keygen -p -m PKCS8 -f FILE` converts an RSA or ECDSA key";
 const IS_EXPLICIT: &str = "it has the parameters of its curve in place of the name, which is not supported";
@@ -115,7 +116,7 @@ pub fn load(content: &[u8], passphrase: Option<&str>) -> Result<PrivateKey, Load
     let block = blocks.into_iter().find(|block| block.label.ends_with("PRIVATE KEY")).ok_or_else(|| {
         LoadError::Unreadable(PkiError::new("Valid PEM but no BEGIN/END delimiters for a private key found. Are you sure this is a private key?"))
     })?;
-    if block.label == openssh::LABEL {
+    if block.label == OPENSSH_LABEL {
         return Err(PkiError::new(IS_OF_OPENSSH).into());
     }
     let encrypted = block.header("DEK-Info").is_some() || block.label == "ENCRYPTED PRIVATE KEY";

@@ -70,7 +70,6 @@ impl ActionSpec {
 /// All actions and modules about which the controller has to know something.
 pub const ACTIONS: &[ActionSpec] = &[
     action("add_host", Controller).free_form().again().once(),
-    action("ansible.posix.patch", Both),
     action("ansible.posix.synchronize", Both),
     action("assemble", Both).own_host(),
     action("assert", Controller).own_host().again().evaluates(&["that"]),
@@ -168,18 +167,7 @@ pub fn runs_again(module: &str) -> bool {
 
 /// Whether each run of the module may have an effect of its own: it runs what the task says, or it is not built in.
 pub fn is_command(module: &str) -> bool {
-    const COMMANDS: [&str; 10] = [
-        "command",
-        "expect",
-        "make",
-        "mysql_query",
-        "postgresql_query",
-        "raw",
-        "reboot",
-        "script",
-        "shell",
-        "uri",
-    ];
+    const COMMANDS: [&str; 7] = ["command", "expect", "raw", "reboot", "script", "shell", "uri"];
     match quorate_module::catalogue::find(module) {
         Some(built_in) => COMMANDS.contains(&built_in.spec().name),
         None => COMMANDS.contains(&module) || !(is_action(module) || runs_again(module)),

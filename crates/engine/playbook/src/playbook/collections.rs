@@ -36,14 +36,6 @@ const SHORT_GROUPS: [(&str, &[&str]); 10] = [
     ("vmware", &["community.vmware"]),
 ];
 
-/// Collections with built-in modules in their group `all`, each with the collection that the specifications name.
-const BUILT_IN_GROUPS: [(&str, &str); 4] = [
-    ("ansible.mariadb", "community.mysql"),
-    ("ansible.mysql", "community.mysql"),
-    ("community.mysql", "community.mysql"),
-    ("community.postgresql", "community.postgresql"),
-];
-
 /// The longest chain of redirects that is followed.
 const MAX_REDIRECTS: usize = 16;
 
@@ -60,21 +52,23 @@ pub struct Collections {
 struct Collection {
     folder: PathBuf,
     runtime: OnceLock<Value>,
+    release: OnceLock<String>,
 }
 
 impl Collection {
     fn at(folder: PathBuf) -> Arc<Self> {
-        Arc::new(Collection { folder, runtime: OnceLock::new() })
+        Arc::new(Collection { folder, runtime: OnceLock::new(), release: OnceLock::new() })
+    }
+
+    fn read(&self, name: &str) -> Option<Value> {
+        let file = self.folder.join(name);
+        Some(quorate_yaml::parse_file(&file, &std::fs::read(&file).ok()?).ok()?.root.to_value())
     }
 
     /// An entry of `meta/runtime.yml`.
     fn runtime(&self, keys: &[&str]) -> Option<&Value> {
-        let read = || {
-            let file = self.folder.join("meta/runtime.yml");
-            Some(quorate_yaml::parse_file(&file, &std::fs::read(&file).ok()?).ok()?.root.to_value())
-        };
-        keys.iter()
-            .try_fold(self.runtime.get_or_init(|| read().unwrap_or_default()), |value, key| value.get(key))
+        let all = self.runtime.get_or_init(|| self.read("meta/runtime.yml").unwrap_or_default());
+        keys.iter().try_fold(all, |value, key| value.get(key))
     }
 }
 
@@ -138,6 +132,16 @@ impl Collections {
             let file = Path::new("plugins").join(kind).join(rest.replace('.', "/") + ".py");
             collection.folder.join(file).is_file()
         })
+    }
+
+    /// The release of the collection that has the module with this full name.
+    pub fn release(&self, module: &str) -> Option<String> {
+        let (collection, _) = self.of(module).filter(|_| self.has("modules", module))?;
+        let read = || {
+            let about = collection.read("MANIFEST.json").and_then(|it| it.get("collection_info").cloned());
+            Some(quorate_value::str_of(about.or_else(|| collection.read("galaxy.yml"))?.get("version")?))
+        };
+        Some(collection.release.get_or_init(|| read().unwrap_or_else(|| "without a version".into())).clone())
     }
 
     /// The action plug-in that runs the tasks with this full name.
@@ -233,16 +237,9 @@ impl Collections {
             }
             return Some(());
         };
-        let built_in = BUILT_IN_GROUPS.iter().find(|(name, _)| *name == owner);
-        if let Some((_, first)) = built_in.filter(|_| short == "all") {
-            let specs = catalogue::names().filter_map(catalogue::find).map(quorate_module::Module::spec);
-            members.extend(specs.filter(|spec| spec.collection == *first).map(|spec| spec.name.to_owned()));
-        }
         let Some((collection, _)) = self.of(group) else {
             // tasks for a well-known collection are loaded without it, and fail if they are reached
-            return built_in
-                .map_or_else(|| elsewhere::has_collection(owner), |_| short == "all")
-                .then_some(());
+            return elsewhere::has_collection(owner).then_some(());
         };
         let full = |name: &str| split(name).map_or_else(|| format!("{owner}.{name}"), |_| name.to_owned());
         let entries =

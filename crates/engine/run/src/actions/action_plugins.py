@@ -25,7 +25,7 @@ from values import Trusted, find_collections, from_line, marked, own_pipes, to_l
 Entries = dict[str, Any]
 
 # The built-in modules of these names take other arguments than ansible-core's actions pass, or are actions themselves.
-IN_PYTHON = ("assemble", "copy", "patch", "synchronize", "unarchive", "uri")
+IN_PYTHON = ("assemble", "copy", "synchronize", "unarchive", "uri")
 
 # The exit status of a child that has sent its last line. It is not 0, with which a plug-in may exit by itself.
 ANSWERED = 77
@@ -130,7 +130,7 @@ class OnHost(ActionBase):
         file = None
         if found.resolved:
             name = found.resolved_fqcn
-            is_own = "." not in name or name.startswith("ansible.legacy.")
+            is_own = self.is_original or "." not in name or name.startswith("ansible.legacy.")
             has_hidden = any(key.startswith("_") and key not in ("_raw_params", "_uses_shell") for key in args)
             if is_own or (name.startswith(("ansible.builtin.", "ansible.posix.")) and (has_hidden or name.split(".")[-1] in IN_PYTHON)):
                 file = found.plugin_resolved_path
@@ -207,6 +207,7 @@ def load(asked: Entries, files: DataLoader, variables: Entries) -> ActionBase:
 
 
 def run(asked: Entries) -> Any:
+    ActionBase.is_original = asked["is_original"]
     Display().verbosity = asked["verbosity"]
     files = DataLoader()
     files.set_basedir(asked["basedir"])

@@ -85,8 +85,17 @@ pub(crate) fn of(call: &ActionCall<'_>) -> Option<String> {
     }
 }
 
+/// Whose plug-in runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// One of a project or a collection.
+    Foreign,
+    /// The original of a built-in action. Its modules are originals, too, and the guard has permitted the whole task.
+    Original,
+}
+
 /// Runs a plug-in, and answers its requests.
-pub(super) async fn run(call: &ActionCall<'_>, plugin: String) -> ActionResult {
+pub(super) async fn run(call: &ActionCall<'_>, plugin: String, whose: Kind) -> ActionResult {
     // it may read the state of other hosts at any time, and cannot begin again
     if call.scope.view.as_ref().is_some_and(|view| view.before_others()) {
         return Err(TaskFailure::default());
@@ -99,6 +108,7 @@ pub(super) async fn run(call: &ActionCall<'_>, plugin: String) -> ActionResult {
     let idle = workers.idle.lock().await.pop();
     let mut worker = idle.map_or_else(|| Worker::start(&python), Ok).map_err(broken)?;
     let (mut message, mut stopped) = (task(call, &plugin), None);
+    message.insert("is_original", whose == Kind::Original);
     let end = loop {
         let request = worker.exchange(message).await.map_err(broken)?;
         message = match request.get("do").and_then(Value::as_str) {
@@ -115,7 +125,7 @@ pub(super) async fn run(call: &ActionCall<'_>, plugin: String) -> ActionResult {
             Some(_) if stopped.is_some() && !request.contains_key("tidies") => {
                 dict! {"failed" => "the task has ended"}
             }
-            Some(kind) => match on_host(call, kind, &request).await {
+            Some(kind) => match on_host(call, kind, &request, whose).await {
                 Ok((result, _)) => dict! {"value" => result},
                 Err(failure) => {
                     let answer = dict! {"failed" => failure.result.get("msg").cloned()};
@@ -233,7 +243,7 @@ fn evaluate(scope: &TaskScope, request: &Dict) -> Dict {
 }
 
 /// Runs a module or a transfer for a plug-in.
-async fn on_host(task: &ActionCall<'_>, kind: &str, request: &Dict) -> ActionResult {
+async fn on_host(task: &ActionCall<'_>, kind: &str, request: &Dict, whose: Kind) -> ActionResult {
     let flag = |name: &str| request.get(name).is_some_and(Value::is_truthy);
     let name = request.get("name").map_or_default(str_of);
     let mut args = request.get("args").and_then(Value::as_dict).cloned().unwrap_or_default();
@@ -257,7 +267,7 @@ async fn on_host(task: &ActionCall<'_>, kind: &str, request: &Dict) -> ActionRes
         pipelined: None,
         ..task.clone()
     };
-    let permit = super::permit(call).await?;
+    let permit = if whose == Kind::Original { None } else { super::permit(call).await? };
     let outcome = match kind {
         "put" => files::copy(call).await,
         "fetch" => files::fetch(call).await,

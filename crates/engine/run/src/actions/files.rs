@@ -247,9 +247,10 @@ fn read_content(call: &ActionCall<'_>, path: &Path) -> Result<Content, TaskFailu
 }
 
 pub async fn copy(call: &ActionCall<'_>) -> ActionResult {
-    let (src, content) = (text(call, "src"), call.args.get("content").filter(|v| !v.is_null()));
+    let (src, content) =
+        (text(call, "src").filter(|it| !it.is_empty()), call.args.get("content").filter(|v| !v.is_null()));
     let dest = text(call, "dest");
-    if src.as_ref().is_none_or(String::is_empty) && content.is_none() {
+    if src.is_none() && content.is_none() {
         return Err(TaskFailure::action("src (or content) is required"));
     }
     if src.is_some() && content.is_some() {
@@ -417,7 +418,8 @@ pub(super) async fn template(call: &ActionCall<'_>) -> ActionResult {
         let span = render::place_of(&error).unwrap_or(call.step.task.span);
         TaskFailure::task(call.step, vec![(error.to_string(), span)]).because(&error)
     })?;
-    let encoding = text(call, "output_encoding").unwrap_or_else(|| "utf-8".into());
+    let encoding =
+        text(call, "output_encoding").filter(|name| !name.is_empty()).unwrap_or_else(|| "utf-8".into());
     let mut args = call.args.clone();
     for own in [
         "newline_sequence",
@@ -538,23 +540,6 @@ pub(super) async fn unarchive(call: &ActionCall<'_>) -> ActionResult {
     {
         return Err(TaskFailure::raised(call.step, message));
     }
-    Ok((result, Vec::new()))
-}
-
-/// `patch`: the patch file is on the controller, unless `remote_src` is set.
-pub(super) async fn patch(call: &ActionCall<'_>) -> ActionResult {
-    let mut args = call.args.clone();
-    let mut blobs = Vec::new();
-    let src = text(call, "src").or_else(|| text(call, "patchfile"));
-    if let Some(src) = src.filter(|_| !flag(call, "remote_src")) {
-        let path = render::find_file(call.scope, "files", &src)
-            .map_err(|searched| cannot_find(call, &src, &searched))?;
-        let (hash, _, source) = content_of_one(call, &path).await?;
-        args.insert("_content", hex(&hash));
-        blobs.push(Blob { hash, source });
-    }
-    let mut result = remote::module(call, "ansible.posix.patch", args, blobs).await?;
-    clean_invocation(&mut result);
     Ok((result, Vec::new()))
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod action_plugins;
 mod control;
 pub mod files;
 mod incoming;
+mod originals;
 pub(crate) mod python_modules;
 pub use files::ContentCache;
 pub mod remote;
@@ -188,7 +189,6 @@ pub type Function = for<'a> fn(&'a ActionCall<'a>) -> BoxFuture<'a, ActionResult
 /// The functions of the actions in [`quorate_playbook::playbook::actions::ACTIONS`]; the supervisor has those for etcd.
 pub const FUNCTIONS: &[(&str, Function)] = &[
     ("add_host", |call| Box::pin(std::future::ready(control::add_host(call)))),
-    ("ansible.posix.patch", |call| Box::pin(files::patch(call))),
     ("ansible.posix.synchronize", |call| Box::pin(synchronize::synchronize(call))),
     ("assemble", |call| Box::pin(files::assemble(call))),
     ("assert", |call| Box::pin(control::assert(call))),
@@ -222,11 +222,14 @@ pub const FUNCTIONS: &[(&str, Function)] = &[
 async fn dispatch(call: &ActionCall<'_>) -> ActionResult {
     let module = call.module.as_str();
     if let Some(plugin) = action_plugins::of(call) {
-        return Box::pin(action_plugins::run(call, plugin)).await;
+        return Box::pin(action_plugins::run(call, plugin, action_plugins::Kind::Foreign)).await;
     }
     let action = match call.run.shared.plugins.own.action(&call.step.task.action.written) {
         Some(OwnAction::Unsupported(why)) => return Err(TaskFailure::action(why)),
         Some(OwnAction::Module(_) | OwnAction::Plugin(_)) => None,
+        None if let Some(original) = originals::chosen(call) => {
+            return Box::pin(originals::run(call, original)).await;
+        }
         None => match FUNCTIONS.iter().find(|(name, _)| *name == module) {
             Some((_, function)) => Some(function(call)),
             None => call.run.supervisor.action(module, call),

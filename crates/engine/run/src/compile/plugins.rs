@@ -3,7 +3,8 @@
 //! In: plays, the selected tags, the project's own plug-ins. Out: errors, and warnings about callbacks.
 //!
 //! **Invariant:** a plug-in of the project counts if a selected task uses it, whatever its conditions are. A module of
-//! a collection stops a run only if its task has none, since roles have tasks for systems that a run never meets.
+//! a collection stops a run only if its task has none, since roles have tasks for systems that a run never meets. The
+//! others are named in one warning.
 //!
 //! Not here: vars and inventory plug-ins, which fail when the inventory is read. A run does not follow includes whose
 //! names are templates: their tasks fail when they are reached.
@@ -14,7 +15,8 @@ use quorate_playbook::playbook::{
     InheritedKeyword, Keywords, LoadContext, Loader, Play, RoleArguments, RoleFrom, Task, TaskEntry,
     short_name,
 };
-use quorate_value::{Span, source_of, str_of};
+use quorate_value::{Dict, Span, source_of, str_of};
+use quorate_vars::originals::{Reason, Replaceable};
 use quorate_vars::{OwnAction, PlayVars, Plugins, TaskScope, render};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -34,19 +36,23 @@ pub struct UnusablePlugins {
     pub own: Vec<Diag>,
     /// Errors about modules of collections, which another controller may have.
     pub installed: Vec<Diag>,
-    /// Warnings about callbacks.
-    pub callbacks: Vec<Diag>,
+    /// Warnings about callbacks, and about modules that a run may need.
+    pub warnings: Vec<Diag>,
     /// The modules and plug-ins that can run here, but only with ansible-core.
     pub in_python: BTreeSet<String>,
 }
 
 impl PlayCompiler {
-    /// Checks the plug-ins of these plays. Plays that match no host are left out, and so are modules of collections behind
-    /// conditions and includes, unless `all_plays` is set.
+    /// Checks the plug-ins of these plays. Plays that match no host are left out, and modules of collections behind
+    /// conditions and includes get only a warning, unless `all_plays` is set.
     pub fn unusable_plugins(&self, plays: &[&Play], all_plays: bool) -> UnusablePlugins {
         let plugins = &*self.shared.plugins;
         let mut search = self.search(all_plays);
-        if all_plays || self.may_include_plugins() {
+        let is_shipped = |play: &&Play| quorate_vars::shipped::contains(&play.file);
+        // Reading an included role adds its plug-ins, whose order must be that of the run.
+        let reads_includes =
+            || if self.may_include_plugins() { !plugins.can_run() } else { !plays.iter().all(is_shipped) };
+        if all_plays || reads_includes() {
             search.includes = Some(Arc::new(self.shared.loader().detached()));
         }
         // earlier plays may add hosts
@@ -71,8 +77,12 @@ impl PlayCompiler {
                 beside: self.shared.loader().foreign_playbook_dir(&dir),
                 ..LoadContext::default()
             };
-            let outer =
-                Outer { is_certain: has_hosts || all_plays, ..Outer::default() }.inside(&play.keywords);
+            let outer = Outer {
+                is_certain: has_hosts || all_plays,
+                is_of_quorate: is_shipped(play),
+                ..Outer::default()
+            }
+            .inside(&play.keywords);
             let mut uses = Uses::default();
             for entries in [&play.pre_tasks, &play.roles, &play.tasks, &play.post_tasks] {
                 search.entries(entries, &outer, &around, &mut uses);
@@ -88,13 +98,13 @@ impl PlayCompiler {
 
         let callbacks = quorate_vars::callbacks::unasked(&plugins.own);
         if !callbacks.is_empty() && quorate_vars::python().is_none() {
-            search.found.callbacks = callbacks.iter().map(unloaded_callback).collect();
+            search.found.warnings.extend(callbacks.iter().map(unloaded_callback));
         }
         // An operation on a cluster has to work in any folder at night, and it reads no cached facts.
-        if !plays.iter().all(|play| quorate_vars::shipped::contains(&play.file)) {
+        if !plays.iter().all(is_shipped) {
             search.found.own.extend(self.unusable_settings());
         }
-        search.found
+        search.finish()
     }
 
     /// Checks the modules and actions of tasks that were loaded without a play. Their includes are not followed.
@@ -106,7 +116,7 @@ impl PlayCompiler {
             &LoadContext::default(),
             &mut Uses::default(),
         );
-        search.found
+        search.finish()
     }
 
     fn search(&self, is_complete: bool) -> Search<'_> {
@@ -117,6 +127,7 @@ impl PlayCompiler {
             includes: None,
             followed: HashSet::new(),
             modules: HashMap::new(),
+            missing: Vec::new(),
             found: UnusablePlugins::default(),
         }
     }
@@ -129,10 +140,20 @@ impl PlayCompiler {
             )
             .help("remove it, or run without it: --lenient")
         });
-        refused.chain(self.shared.check_cache().err())
+        let names = self.shared.settings.original_modules.iter();
+        let unknown = names.filter(|name| *name != "all" && Replaceable::of(name).is_none()).map(|name| {
+            Diag::error(
+                "E0209",
+                format!(
+                    "original_modules names `{name}`, which is no built-in module whose original can run"
+                ),
+            )
+            .help("correct the name, or remove it: modules that Quorate does not have always run in Python")
+        });
+        refused.chain(unknown).chain(self.shared.check_cache().err())
     }
 
-    /// Whether a dynamic include may have a task that needs a plug-in of the project. Only then are includes read early.
+    /// Whether a dynamic include may have a task that needs a plug-in of the project.
     fn may_include_plugins(&self) -> bool {
         const KINDS: [(&str, &str); 5] = [
             ("action", "action_plugins"),
@@ -142,9 +163,6 @@ impl PlayCompiler {
             ("lookup", "lookup_plugins"),
         ];
         let plugins = &self.shared.plugins;
-        if plugins.can_run() {
-            return false;
-        }
         let paths = self.shared.loader().paths();
         let folders = std::iter::once(paths.playbook_dir.join("roles")).chain(paths.roles.iter().cloned());
         let mut roles = folders.filter_map(|folder| folder.read_dir().ok()).flatten().flatten();
@@ -161,6 +179,8 @@ struct Outer {
     is_certain: bool,
     /// Whether they use another connection than that of their host.
     is_elsewhere: bool,
+    /// Whether they belong to one of Quorate's own playbooks.
+    is_of_quorate: bool,
 }
 
 impl Outer {
@@ -172,6 +192,7 @@ impl Outer {
                 && keywords.when.is_empty()
                 && !is_set(InheritedKeyword::IgnoreErrors),
             is_elsewhere: self.is_elsewhere || is_set(InheritedKeyword::DelegateTo),
+            is_of_quorate: self.is_of_quorate,
         }
     }
 
@@ -201,6 +222,8 @@ struct Search<'a> {
     followed: HashSet<Span>,
     /// The answers of ansible-core.
     modules: HashMap<String, bool>,
+    /// The modules that are not installed, each with its task, and whether that counts as certain.
+    missing: Vec<(String, Span, bool)>,
     found: UnusablePlugins,
 }
 
@@ -277,22 +300,79 @@ impl Search<'_> {
                     if task.action.args.get("apply").is_some() { own.tags } else { outer.tags.clone() };
                 self.include(task, &Outer { tags, is_certain: false, ..own }, around, uses);
             }
-            None if is_built_in(full) || full.contains("{{") => {}
-            None if is_certain || self.is_complete => self.installed(full, span),
-            None => {}
+            None if full.contains("{{") => {}
+            None if !is_built_in(full) => self.installed(full, None, span, is_certain),
+            None if own.is_of_quorate
+                || around.parents.last().is_some_and(|used| used.role.is_of_quorate) => {}
+            None => self.built_in(task, is_certain),
         }
     }
 
-    /// Checks a module that Quorate does not have.
-    fn installed(&mut self, name: &str, span: Span) {
-        let is_installed = || self.plugins.has("module", name) || self.plugins.has("action", name);
-        if *self.modules.entry(name.to_owned()).or_insert_with(is_installed) {
-            self.found.in_python.insert(name.to_owned());
-            return;
+    /// Checks a module that Quorate has, since its original may run in its place.
+    fn built_in(&mut self, task: &Task, is_certain: bool) {
+        let (shared, span) = (&self.compiler.shared, task.action.name.span());
+        let is_relevant = self.is_complete || !shared.settings.original_modules.is_empty();
+        let Some(module) = is_relevant.then(|| Replaceable::of(&task.action.name)).flatten() else { return };
+        let none = Dict::new();
+        if let Some(reason) = shared.reason_for_original(&module, task.action.args.as_dict().unwrap_or(&none))
+        {
+            self.installed(&module.name, Some(reason), span, is_certain);
+        } else if let Some(reason) = shared.other_release(&module) {
+            let text = format!(
+                "without ansible-core, the original of `{}` cannot run, although {reason}",
+                module.name
+            );
+            self.found.warnings.push(Diag::warning("E0208", text).at(span).help(INSTALL));
         }
-        let why = format!("Quorate does not have the module `{name}`");
-        let help = "use a module that `quorate doc -l` lists, or install ansible-core and the module's collection on this controller";
-        self.found.installed.push(error(why, help, span));
+    }
+
+    /// Checks a module in Python.
+    fn installed(&mut self, name: &str, reason: Option<Reason>, span: Span, is_certain: bool) {
+        let counts = is_certain || self.is_complete;
+        let is_installed = if counts {
+            let ask = || self.plugins.has("module", name) || self.plugins.has("action", name);
+            *self.modules.entry(name.to_owned()).or_insert_with(ask)
+        } else {
+            // no process starts for a task that may never run
+            let collections = &self.compiler.shared.loader().paths().collections;
+            self.plugins.can_run() && (short_name(name) != name || collections.module(name).is_some())
+        };
+        if is_installed {
+            self.found
+                .in_python
+                .insert(reason.map_or_else(|| name.to_owned(), |why| format!("{name} ({why})")));
+        } else {
+            self.missing.push((name.to_owned(), span, counts));
+        }
+    }
+
+    /// Reports the missing modules. Each message names all that has to be installed.
+    fn finish(mut self) -> UnusablePlugins {
+        let help = how_to_install(self.missing.iter().map(|(name, ..)| name.as_str()), self.plugins);
+        let mut possible = BTreeSet::new();
+        for (name, span, counts) in &self.missing {
+            if !counts {
+                possible.insert(name.as_str());
+            } else if is_built_in(name) {
+                let why =
+                    format!("original_modules chooses the original of `{name}`, which is not installed");
+                self.found.installed.push(error(why, &help, *span));
+            } else {
+                self.found.installed.push(error(
+                    format!("Quorate does not have the module `{name}`"),
+                    &help,
+                    *span,
+                ));
+            }
+        }
+        if !possible.is_empty() {
+            let names = Vec::from_iter(possible).join(", ");
+            let text = format!(
+                "the run fails if it reaches a task with one of these modules, which are not installed: {names}"
+            );
+            self.found.warnings.push(Diag::warning("E0208", text).help(help));
+        }
+        self.found
     }
 
     /// Follows an include. The run reports what cannot be read.
@@ -338,7 +418,7 @@ impl Search<'_> {
     /// Checks the connection of hosts that have this value of `ansible_connection`.
     fn connection(&mut self, play: &Play, of_host: Option<String>) {
         let shared = &self.compiler.shared;
-        let variable = |vars: &quorate_value::Dict| vars.get("ansible_connection").map(str_of);
+        let variable = |vars: &Dict| vars.get("ansible_connection").map(str_of);
         let name = (variable(&shared.extra).or_else(|| variable(&play.vars)).or(of_host))
             .or_else(|| play.keywords.get(InheritedKeyword::Connection).map(str_of))
             .or_else(|| shared.options.connection.connection.clone())
@@ -400,6 +480,19 @@ fn possible_files(name: &str, around: &LoadContext) -> Vec<PathBuf> {
         std::iter::once(around.dir.clone()).chain(around.role_dir.iter().map(|role| role.join("tasks")));
     let files = folders.flat_map(|folder| quorate_system::glob::glob(&pattern, folder.to_str()));
     files.filter(|file| file.extension().is_some_and(|end| end == "yml" || end == "yaml")).collect()
+}
+
+/// The advice for modules in Python that are not installed, by their full names.
+pub(crate) fn how_to_install<'a>(modules: impl IntoIterator<Item = &'a str>, plugins: &Plugins) -> String {
+    let collection = |name: &'a str| name.match_indices('.').nth(1).map(|(at, _)| &name[..at]);
+    let collections: BTreeSet<&str> = modules.into_iter().map(short_name).filter_map(collection).collect();
+    let collections = Vec::from_iter(collections).join(" ");
+    let commands = [
+        (!plugins.can_run() || collections.is_empty()).then(|| "`pip install ansible-core`".to_owned()),
+        (!collections.is_empty()).then(|| format!("`ansible-galaxy collection install {collections}`")),
+    ];
+    let commands: Vec<String> = commands.into_iter().flatten().collect();
+    format!("run {} on this controller; the hosts need Python", commands.join(" and "))
 }
 
 fn error(why: String, help: &str, span: Span) -> Diag {

@@ -18,9 +18,9 @@ pub struct X509Certificate;
 static SPEC: Spec = Spec::new("x509_certificate", "Creates a certificate file.")
     .collection(COLLECTION)
     .params(certificate_params![
-        Param::str("provider").choices(&["acme", "ownca", "selfsigned"]).doc(
-            "Who signs the certificate: a CA (`ownca`) or its own key (`selfsigned`). `acme` is \
-             not supported."
+        Param::str("provider").choices(&["acme", "ownca", "selfsigned"]).only_in_original(&["acme"]).doc(
+            "Who signs the certificate: a CA (`ownca`) or its own key (`selfsigned`). `acme` \
+             needs the original module."
         ),
         Param::str("state")
             .choices(&["absent", "present"])
@@ -29,12 +29,14 @@ static SPEC: Spec = Spec::new("x509_certificate", "Creates a certificate file.")
         Param::path("path").required().doc("File for the certificate."),
         Param::bool("backup").default_bool(false).doc("Keeps a copy of the previous file."),
         Param::bool("return_content").default_bool(false).doc("Returns the certificate as `certificate`."),
-        Param::path("acme_accountkey_path").doc("Only for `acme`, which is not supported."),
-        Param::path("acme_challenge_path").doc("Only for `acme`, which is not supported."),
-        Param::bool("acme_chain").default_bool(false).doc("Only for `acme`, which is not supported."),
+        Param::path("acme_accountkey_path").doc("Only for `acme`, which needs the original module."),
+        Param::path("acme_challenge_path").doc("Only for `acme`, which needs the original module."),
+        Param::bool("acme_chain")
+            .default_bool(false)
+            .doc("Only for `acme`, which needs the original module."),
         Param::str("acme_directory")
             .default_str("https://acme-v02.api.letsencrypt.org/directory")
-            .doc("Only for `acme`, which is not supported."),
+            .doc("Only for `acme`, which needs the original module."),
     ])
     .mutually_exclusive(&[
         &["csr_path", "csr_content"],

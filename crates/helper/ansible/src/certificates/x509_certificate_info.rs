@@ -1,7 +1,6 @@
 //! `x509_certificate_info`: the fields of a certificate, and whether it is valid at given times.
 
 use super::crypto::{BACKEND, COLLECTION, info_input};
-use super::openssl_csr_info::NAME_ENCODING;
 use quorate_module::args::Args;
 use quorate_module::spec::{Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, Module, Outcome};
@@ -13,6 +12,12 @@ use quorate_value::{Dict, str_of};
 
 /// The `x509_certificate_info` module.
 pub struct X509CertificateInfo;
+
+/// Parameter for the form of domain names in results.
+const NAME_ENCODING: Param = Param::str("name_encoding")
+    .choices(&["ignore", "idna", "unicode"])
+    .default_str("ignore")
+    .doc("Converts domain names in the result: `idna` to ASCII, `unicode` to Unicode, `ignore` not at all.");
 
 static SPEC: Spec = Spec::new("x509_certificate_info", "Returns the content of a certificate.")
     .collection(COLLECTION)

@@ -25,9 +25,9 @@ pub(crate) const CLIENT_CERT: Param =
     Param::path("client_cert").doc("Client certificate, in PEM. The file may also contain the key.");
 pub(crate) const CLIENT_KEY: Param = Param::path("client_key").doc("Key of the client certificate, in PEM.");
 pub(crate) const USE_GSSAPI: Param =
-    Param::bool("use_gssapi").default_bool(false).doc("Not supported: a task that sets it fails.");
+    Param::bool("use_gssapi").default_bool(false).only_in_original(&[]).doc("Needs the original module.");
 pub(crate) const CIPHERS: Param =
-    Param::list("ciphers", ParamType::Str).doc("Not supported: a task that sets it fails.");
+    Param::list("ciphers", ParamType::Str).only_in_original(&[]).doc("Needs the original module.");
 pub(crate) const UNREDIRECTED_HEADERS: Param = Param::list("unredirected_headers", ParamType::Str)
     .default(ConstValue::List(&[]))
     .doc("Headers to leave out after a redirect.");

@@ -25,7 +25,7 @@ static SPEC: Spec = Spec::new("package", "Installs and removes packages with the
         ),
         Param::str("use")
             .default_str("auto")
-            .doc("Package manager: `apt`, `dnf` or `apk`. `auto` detects it."),
+            .doc("Package manager: `apt`, `dnf`, or `apk` with its collection. `auto` detects it."),
     ]);
 
 impl Module for Package {
@@ -42,9 +42,6 @@ impl Module for Package {
         let module: &dyn Module = match manager.rsplit('.').next().unwrap_or_default() {
             "dnf" | "dnf5" | "yum" => &super::dnf::Dnf,
             "apt" => &super::apt::Apt,
-            "apk" => &super::apk::Apk,
-            // The packages of an image cannot be changed. The module only checks whether they are installed.
-            "rhel_rpm_ostree" | "atomic_container" => &super::rhel_rpm_ostree::RhelRpmOstree,
             _ => return Err(unknown()),
         };
         let given: Dict = args

@@ -8,7 +8,7 @@ use quorate_module::files::{self, Replacement, WantedAttributes};
 use quorate_module::spec::Param;
 use quorate_module::{Ctx, Failure};
 use quorate_value::encoding::Codec;
-use quorate_value::{Dict, Value, dict, raw};
+use quorate_value::{Dict, Value, dict};
 use std::io::Write as _;
 use std::path::Path;
 
@@ -90,7 +90,7 @@ impl<'a> FileText<'a> {
         let bytes = self.codec.encode(after).map_err(|error| Failure::new(error.in_file(path)))?;
         let backup =
             if args.bool("backup") && Path::new(path).exists() { files::backup(path)? } else { None };
-        write_at(target, &bytes, args.str("validate"), &args.wanted_attributes(), ctx)?;
+        write_at(target, &bytes, args.nonempty("validate"), &args.wanted_attributes(), ctx)?;
         Ok(backup)
     }
 }
@@ -98,11 +98,6 @@ impl<'a> FileText<'a> {
 /// Splits text into lines, each with its newline.
 pub(crate) fn lines(text: &str) -> Vec<String> {
     text.split_inclusive('\n').map(str::to_owned).collect()
-}
-
-/// Replaces a file with a text. If the path is a symbolic link, its target is replaced.
-pub(crate) fn write(path: &str, text: &str, wanted: &WantedAttributes, ctx: &Ctx) -> Result<(), Failure> {
-    write_at(&files::real_path(path), &raw::encode(text), None, wanted, ctx)
 }
 
 fn write_at(

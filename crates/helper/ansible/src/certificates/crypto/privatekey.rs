@@ -18,14 +18,19 @@ macro_rules! privatekey_params {
             Param::str("type")
                 .choices(&["DSA", "ECC", "Ed25519", "Ed448", "RSA", "X25519", "X448"])
                 .default_str("RSA")
-                .doc("Type of the key. DSA, Ed448 and X448 are not supported."),
+                .only_in_original(&["DSA", "Ed448", "X448"])
+                .doc("Type of the key. DSA, Ed448 and X448 need the original module."),
             Param::str("curve")
                 .choices(&[
                     "secp224r1", "secp256k1", "secp256r1", "secp384r1", "secp521r1", "secp192r1", "brainpoolP256r1",
                     "brainpoolP384r1", "brainpoolP512r1", "sect163k1", "sect163r2", "sect233k1", "sect233r1",
                     "sect283k1", "sect283r1", "sect409k1", "sect409r1", "sect571k1", "sect571r1",
                 ])
-                .doc("Curve of an ECC key. `secp256r1`, `secp384r1`, `secp521r1` and `secp256k1` are supported."),
+                .only_in_original(&[
+                    "secp224r1", "secp192r1", "brainpoolP256r1", "brainpoolP384r1", "brainpoolP512r1", "sect163k1", "sect163r2",
+                    "sect233k1", "sect233r1", "sect283k1", "sect283r1", "sect409k1", "sect409r1", "sect571k1", "sect571r1",
+                ])
+                .doc("Curve of an ECC key. Others than `secp256r1`, `secp384r1`, `secp521r1` and `secp256k1` need the original module."),
             Param::str("passphrase").no_log().doc("Passphrase of the key, new or existing."),
             Param::str("cipher").default_str("auto").doc("Cipher that encrypts the key if there is a passphrase. Only `auto` is supported: AES-256."),
             Param::str("format")
