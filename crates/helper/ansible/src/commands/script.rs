@@ -6,9 +6,9 @@ use quorate_module::{Ctx, Failure, FileContent, Module, Outcome};
 use quorate_protocol::hash_from_hex;
 use quorate_system::process::{CommandFailure, errno, write_program};
 use quorate_system::scratch::Scratch;
-use quorate_system::{glob, shlex};
+use quorate_system::shlex;
 use std::io::{Seek as _, SeekFrom};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The `script` module.
 pub struct Script;
@@ -18,8 +18,10 @@ static SPEC: Spec = Spec::new("script", "Copies a script from the controller to 
         Param::str("_raw_params").doc("The script and its arguments, as written in the task."),
         Param::str("cmd").doc("Path of the script on the controller, followed by its arguments."),
         Param::path("chdir").doc("Directory to run the script in."),
-        Param::str("creates").doc("Path or pattern. If it exists, the script does not run."),
-        Param::str("removes").doc("Path or pattern. If it does not exist, the script does not run."),
+        Param::str("creates").doc(
+            "A path, without wildcards and not relative to `chdir`. If it exists, the script does not run.",
+        ),
+        Param::str("removes").doc("Such a path. If it does not exist, the script does not run."),
         Param::str("executable").doc("Interpreter for the script, such as `/usr/bin/python3`."),
         Param::bool("decrypt")
             .default_bool(true)
@@ -40,21 +42,23 @@ impl Module for Script {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let directory = args.nonempty("chdir").map(str::to_owned);
-        let base = directory.clone().or_else(|| ctx.cwd.clone());
-        if let Some(path) = args.nonempty("creates").filter(|path| glob::matches_any(path, base.as_deref())) {
+        let exists = |path: &str| Path::new(ctx.cwd.as_deref().unwrap_or(".")).join(path).exists();
+        if let Some(path) = args.nonempty("creates").filter(|path| exists(path)) {
             return Ok(Outcome::ok()
                 .with("skipped", true)
                 .msg(format!("{path} exists, matching creates option")));
         }
-        if let Some(path) = args.nonempty("removes").filter(|path| !glob::matches_any(path, base.as_deref()))
-        {
+        if let Some(path) = args.nonempty("removes").filter(|path| !exists(path)) {
             return Ok(Outcome::ok()
                 .with("skipped", true)
                 .msg(format!("{path} does not exist, matching removes option")));
         }
+        if let Some(directory) = directory.as_ref().filter(|path| !path.starts_with('/')) {
+            return Err(Failure::new(format!("chdir must be an absolute path, not {directory}")));
+        }
         if ctx.check {
-            let known = args.has("creates") || args.has("removes");
-            return Ok(Outcome::changed_if(known).with("skipped", !known));
+            let is_known = args.nonempty("creates").or(args.nonempty("removes")).is_some();
+            return Ok(if is_known { Outcome::changed() } else { Outcome::ok().with("skipped", true) });
         }
         let hash = args.str("_content").and_then(hash_from_hex);
         let hash =

@@ -58,7 +58,7 @@ impl Module for Assemble {
             .with("checksum", checksum)
             .with("md5sum", md5);
         if differs {
-            if let Some(template) = args.str("validate").filter(|template| !template.contains("%s")) {
+            if let Some(template) = args.nonempty("validate").filter(|template| !template.contains("%s")) {
                 return Err(Failure::new(format!("validate must contain %s: {template}")));
             }
             // also a link to one, which would be replaced
@@ -71,7 +71,7 @@ impl Module for Assemble {
                     .file()
                     .write_all(&content)
                     .map_err(|error| files::io_failure("could not write", dest, &error))?;
-                if let Some(template) = args.str("validate") {
+                if let Some(template) = args.nonempty("validate") {
                     let output = run_validate(template, replacement.temporary(), ctx)?;
                     if !output.ok() {
                         return Err(Failure::new(format!(

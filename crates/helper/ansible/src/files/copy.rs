@@ -109,7 +109,9 @@ fn from_controller(
         dest,
         ..CopyDestination::of(args)
     };
-    copy_file(&settings, source, ctx)
+    let outcome = copy_file(&settings, source, ctx)?;
+    // a file that is kept is named as in the task
+    Ok(if settings.force || outcome.is_changed() { outcome } else { outcome.with("dest", args.text("dest")) })
 }
 
 /// Copies a file or directory of the host.

@@ -74,7 +74,7 @@ impl Module for FileModule {
         if args.bool("recurse") && state != "directory" {
             return Err(failure_at(&path, "recurse option requires state to be 'directory'"));
         }
-        if args.has("src") && !matches!(state, "link" | "hard") {
+        if args.nonempty("src").is_some() && !matches!(state, "link" | "hard") {
             return Err(failure_at(&path, "src option requires state to be 'link' or 'hard'"));
         }
         if !matches!(state, "link" | "absent") && Path::new(&path).is_dir() {

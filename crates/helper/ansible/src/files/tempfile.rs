@@ -6,6 +6,7 @@ use quorate_module::{Ctx, Failure, Module, Outcome};
 use quorate_system::process::errno;
 use std::io::{ErrorKind, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Component, Path, PathBuf};
 
 /// The `tempfile` module.
 pub struct TempFile;
@@ -33,6 +34,7 @@ impl Module for TempFile {
             Some(path) => path.to_owned(),
             None => ctx.env("TMPDIR").unwrap_or_else(|| "/tmp".into()),
         };
+        let directory = absolute(Path::new(ctx.cwd.as_deref().unwrap_or(".")).join(directory));
         for part in ["prefix", "suffix"] {
             if args.text(part).contains('/') {
                 return Err(Failure::new(format!("{part} must be a valid file name component")));
@@ -54,6 +56,19 @@ impl Module for TempFile {
         }
         Err(Failure::new(format!("could not find an unused name in {directory}")))
     }
+}
+
+/// A path from the root, without `.` and `..`. Links stay as they are.
+fn absolute(path: PathBuf) -> String {
+    let mut plain = PathBuf::new();
+    for part in std::path::absolute(&path).unwrap_or(path).components() {
+        if part == Component::ParentDir {
+            plain.pop();
+        } else {
+            plain.push(part);
+        }
+    }
+    plain.to_string_lossy().into_owned()
 }
 
 /// Eight random characters that cannot be guessed.

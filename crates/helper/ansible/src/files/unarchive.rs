@@ -12,11 +12,10 @@ use crate::files::archives::{self as archive, ArchiveEntry, ArchiveFormat};
 use crate::network::get_url::fetch_file;
 use options::UnpackOptions;
 use quorate_module::args::Args;
-use quorate_module::files::WantedAttributes;
+use quorate_module::files::{self, WantedAttributes};
 use quorate_module::spec::{ConstValue, Param, ParamType, Spec};
 use quorate_module::{Ctx, Failure, FileContent, Module, Outcome};
 use quorate_protocol::hash_from_hex;
-use quorate_system::glob;
 use quorate_system::process::errno;
 use quorate_value::{Value, dict};
 use std::collections::BTreeSet;
@@ -33,7 +32,7 @@ static SPEC: Spec = Spec::new("unarchive", "Unpacks an archive into a directory 
             .doc("The archive, on the controller or, with `remote_src`, on the host or at a URL."),
         Param::path("dest").required().doc("Directory to unpack into. It must exist."),
         Param::bool("remote_src").default_bool(false).doc("Whether the archive is already on the host."),
-        Param::path("creates").doc("Path or pattern. If it exists, nothing is unpacked."),
+        Param::path("creates").doc("A path, without wildcards. If it exists, nothing is unpacked."),
         Param::bool("list_files")
             .default_bool(false)
             .doc("Returns the names of the files in the archive as `files`."),
@@ -74,7 +73,7 @@ impl Module for Unarchive {
     }
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
-        if let Some(path) = args.nonempty("creates").filter(|path| glob::matches_any(path, None)) {
+        if let Some(path) = args.nonempty("creates").filter(|path| Path::new(path).exists()) {
             return Ok(Outcome::ok().with("skipped", true).msg(format!("skipped, since {path} exists")));
         }
         let src = args.text("src");
@@ -147,7 +146,7 @@ impl<'a> Job<'a> {
         }
         let mut unpacked = Unpacked::default();
         let mut report = compare::ItemizedChanges::default();
-        self.each(&mut |member, path, content| {
+        unpacked.has_dest = self.each(&mut |member, path, content| {
             unpacked.paths.insert(path.components().collect());
             unpacked.add_top_directory(&self.dest, path);
             report.compare(&self, member, path, content)
@@ -196,22 +195,26 @@ impl<'a> Job<'a> {
         Ok(Value::list(names))
     }
 
-    /// Calls `visit` for each member that the task selects, with the member's path on the host.
+    /// Calls `visit` for each member that the task selects, with the member's path on the host. Returns whether the whole
+    /// name of such a member was stripped, so that it stands for the destination.
     fn each(
         &self,
         visit: &mut dyn FnMut(&ArchiveEntry, &Path, &mut dyn std::io::Read) -> std::io::Result<()>,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let reader = self.body.open().map_err(|error| self.failure(&error))?;
+        let mut has_dest = false;
         archive::for_each_entry(self.format, reader, &mut |member, content| {
             if self.ctx.cancel.is_cancelled() {
                 return Err(std::io::Error::other("cancelled"));
             }
+            has_dest |= self.options.listed_name(&member.name) == Some("");
             match self.options.relative_path(&member.name)? {
                 Some(relative) => visit(member, &Path::new(&self.dest).join(relative), content),
                 None => Ok(()),
             }
         })
-        .map_err(|error| self.failure(&error))
+        .map_err(|error| self.failure(&error))?;
+        Ok(has_dest)
     }
 
     fn failure(&self, error: &std::io::Error) -> Failure {
@@ -223,7 +226,8 @@ impl<'a> Job<'a> {
 
     /// Sets owner, group and mode as the task requests on everything that came from the archive.
     fn apply_attributes(&self, unpacked: &Unpacked) -> Result<bool, Failure> {
-        let mut changed = false;
+        let mut changed =
+            unpacked.has_dest && self.wanted.apply(&files::real_path(&self.dest), self.ctx, None)?;
         for path in &unpacked.paths {
             if std::fs::symlink_metadata(path).is_ok() {
                 changed |= self.wanted.apply(&path.to_string_lossy(), self.ctx, None)?;
@@ -237,6 +241,8 @@ impl<'a> Job<'a> {
 #[derive(Default)]
 struct Unpacked {
     paths: BTreeSet<PathBuf>,
+    /// Whether one of them is the destination itself.
+    has_dest: bool,
 }
 
 impl Unpacked {

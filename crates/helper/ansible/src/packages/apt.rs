@@ -121,7 +121,7 @@ impl Task<'_> {
         let wanted: Vec<String> =
             args.strings("name").into_iter().filter(|name| !name.trim().is_empty()).collect();
         let upgrade = args.str("upgrade").filter(|mode| *mode != "no");
-        let nothing_else = wanted.is_empty() && upgrade.is_none() && !args.has("deb");
+        let nothing_else = wanted.is_empty() && upgrade.is_none() && args.nonempty("deb").is_none();
         if args.bool("clean") {
             let outcome = self.clean()?;
             if nothing_else {
@@ -129,14 +129,16 @@ impl Task<'_> {
             }
         }
         let cache = self.refresh()?;
-        if nothing_else && !args.bool("autoremove") && !args.bool("autoclean") {
-            // an update of the lists counts as a change only if the task does nothing else
+        let is_update =
+            args.bool("update_cache") || args.int("cache_valid_time").is_some_and(|time| time != 0);
+        if nothing_else && (is_update || !(args.bool("autoremove") || args.bool("autoclean"))) {
+            // an update of the lists counts as a change only if the task names no packages, and then nothing is cleaned up
             return Ok(Outcome::changed_if(cache.updated).with_all(cache.entries()));
         }
         if let Some(mode) = upgrade {
             return self.upgrade(mode);
         }
-        if let Some(files) = args.str("deb") {
+        if let Some(files) = args.nonempty("deb") {
             if args.text("state") != "present" {
                 return Err(Failure::new("deb only supports state=present"));
             }
@@ -454,7 +456,31 @@ impl Task<'_> {
         Ok(run.outcome(changed))
     }
 
-    /// Installs package files with `apt-get install ./file.deb`, which also installs their dependencies.
+    /// Whether apt would remove packages for these files, but only those whose place they take, as dpkg would.
+    fn removes_only_replaced(&self, files: &[String]) -> Result<bool, Failure> {
+        let (tool, mut replaced) = (self.ctx.program("dpkg-deb")?, Vec::new());
+        for file in files {
+            let field = self
+                .ctx
+                .run(&apt::command(self.ctx, [tool.as_str(), "-f", file.as_str(), "Replaces"]))?
+                .stdout_text();
+            replaced.extend(field.split(',').filter_map(package_name).map(str::to_owned));
+        }
+        if replaced.is_empty() || self.args.bool("fail_on_autoremove") {
+            return Ok(false);
+        }
+        let words = [self.apt_get.as_str(), "--simulate", "install"]
+            .into_iter()
+            .chain(files.iter().map(String::as_str));
+        let simulated = self.ctx.run(&apt::command(self.ctx, words))?.stdout_text();
+        let removals =
+            simulated.lines().filter_map(|line| line.strip_prefix("Remv ").or(line.strip_prefix("Purg ")));
+        let removed: Vec<&str> = removals.filter_map(package_name).collect();
+        Ok(!removed.is_empty() && removed.iter().all(|name| replaced.iter().any(|it| it == name)))
+    }
+
+    /// Installs package files with `apt-get install ./file.deb`, which also installs their dependencies. It fails
+    /// if other packages are in the way.
     fn install_files(&self, files: &str) -> Result<Outcome, Failure> {
         let mut downloads = Vec::new();
         let mut packages = Vec::new();
@@ -485,7 +511,7 @@ impl Task<'_> {
             Part::Word(Some("-y")),
             Part::Options(self.dpkg_options()),
             Part::Word(self.flag("force", "--force-yes")),
-            Part::Word(self.flag("fail_on_autoremove", "--no-remove")),
+            Part::Word((!self.removes_only_replaced(&packages)?).then_some("--no-remove")),
             Part::Word(self.simulate()),
             Part::Word(Some("install")),
             Part::Packages(packages),
@@ -496,6 +522,11 @@ impl Task<'_> {
         }
         Ok(run.outcome(true))
     }
+}
+
+/// The package with which a text begins, without architecture and version.
+fn package_name(text: &str) -> Option<&str> {
+    text.trim_start().split([' ', ':', '(', '\n']).next().filter(|name| !name.is_empty())
 }
 
 const NO_APTITUDE: &str = "Could not find aptitude. Using apt-get instead";

@@ -102,12 +102,8 @@ impl Module for Deb822Repository {
 
 fn remove(slug: &str, dest: &str, ctx: &Ctx) -> Result<Outcome, Failure> {
     let mut changed = false;
-    let mut key = format!("{KEYRINGS}/{slug}.gpg");
-    let armored = format!("{KEYRINGS}/{slug}.asc");
-    if Path::new(&armored).exists() {
-        key = armored;
-    }
-    for path in [key.as_str(), dest] {
+    let (armored, key) = (format!("{KEYRINGS}/{slug}.asc"), format!("{KEYRINGS}/{slug}.gpg"));
+    for path in [armored.as_str(), key.as_str(), dest] {
         if Path::new(path).exists() {
             changed = true;
             if !ctx.check {
@@ -119,13 +115,19 @@ fn remove(slug: &str, dest: &str, ctx: &Ctx) -> Result<Outcome, Failure> {
     Ok(Outcome::changed_if(changed).with("repo", Value::Null).with("dest", dest).with("key_filename", key))
 }
 
-/// The name of the repository as a file name.
+/// The name of the repository as a file name. Two files for one repository can keep apt from reading any.
 fn slug(name: &str) -> String {
-    let words: Vec<&str> = name
-        .split(|c: char| !(c.is_ascii_alphanumeric() || "_-.".contains(c)))
-        .filter(|word| !word.is_empty())
-        .collect();
-    words.join("-").to_lowercase()
+    let (mut slug, mut is_in_gap) = (String::new(), false);
+    for letter in name.to_lowercase().chars() {
+        let is_gap = letter == '_' || letter.is_whitespace();
+        if is_gap && !is_in_gap {
+            slug.push('-');
+        } else if letter.is_ascii_alphanumeric() || letter == '-' {
+            slug.push(letter);
+        }
+        is_in_gap = is_gap;
+    }
+    slug
 }
 
 /// A field of the file, for a parameter and its value.
@@ -141,13 +143,16 @@ fn field(param: &str, value: &str) -> String {
             words.collect::<Vec<_>>().join("-")
         }
     };
+    if value.is_empty() {
+        return format!("{name}:\n");
+    }
     if !value.contains('\n') {
         return format!("{name}: {value}\n");
     }
     let lines = value
         .trim()
         .lines()
-        .map(|line| if line.trim().is_empty() { "    .".to_owned() } else { format!("    {line}") });
+        .map(|line| if line.trim().is_empty() { "    .".to_owned() } else { format!("    {}", line.trim()) });
     format!("{name}:\n{}\n", lines.collect::<Vec<_>>().join("\n"))
 }
 
@@ -161,7 +166,8 @@ struct SignedBy {
 fn signed_by(source: &str, slug: &str, ctx: &Ctx) -> Result<SignedBy, Failure> {
     let scheme = source.split_once("://").map(|(scheme, _)| scheme);
     if !matches!(scheme, Some("http" | "https" | "ftp" | "file")) || source.trim().contains('\n') {
-        return Ok(SignedBy { changed: false, file: None, text: source.to_owned() });
+        let file = Path::new(source).is_file().then(|| source.to_owned());
+        return Ok(SignedBy { changed: false, file, text: source.to_owned() });
     }
     let download_error = |why: String| Failure::new(format!("Could not fetch signed_by key: {why}"));
     let key = if let Some(path) = source.strip_prefix("file://") {

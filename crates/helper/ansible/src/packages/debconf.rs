@@ -66,7 +66,14 @@ impl Module for Debconf {
                 item.type_name()
             )));
         }
-        let value = format_answer(args.value("value").unwrap_or(&Value::Null), kind);
+        let mut given = args.value("value").cloned().unwrap_or_default();
+        // as in ansible-core, a list is sorted only if the question is known
+        if let Some(items) = given.as_list().filter(|_| before.contains_key(question)) {
+            let mut items = items.to_vec();
+            items.sort_by_key(str_of);
+            given = Value::list(items);
+        }
+        let value = format_answer(&given, kind);
         let secret = kind == "password";
         let current = if secret { read_hidden_answer(ctx, question)? } else { answer(&before, question) };
         if current
@@ -95,7 +102,8 @@ impl Module for Debconf {
             before.insert(question, "");
             before
         };
-        let after = dict! {question => shown(&value)};
+        let is_list = ctx.check && kind == "multiselect";
+        let after = dict! {question => if is_list { given } else { Value::from(shown(&value)) }};
         Ok(Outcome::changed()
             .msg("")
             .with("current", after.clone())
@@ -130,7 +138,7 @@ fn read_hidden_answer(ctx: &Ctx, question: &str) -> Result<Option<String>, Failu
 /// Formats an answer for debconf.
 fn format_answer(value: &Value, kind: &str) -> String {
     match value {
-        Value::Bool(flag) if kind == "boolean" => flag.to_string(),
+        other if kind == "boolean" => str_of(other).to_lowercase(),
         Value::List(items) => items.iter().map(str_of).collect::<Vec<_>>().join(", "),
         other => str_of(other),
     }
@@ -146,7 +154,7 @@ fn is_same_answer(given: Option<&Value>, current: &str, wanted: &str, kind: &str
         };
         return set(current) == set(wanted);
     }
-    kind != "seen" && current == wanted
+    if kind == "boolean" { current.to_lowercase() == wanted } else { kind != "seen" && current == wanted }
 }
 
 #[cfg(test)]

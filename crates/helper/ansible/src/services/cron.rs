@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** only the lines of the task's job or variable change.
 
-pub(crate) mod table;
+mod table;
 
 use quorate_module::args::Args;
 use quorate_module::files::{self, WantedAttributes};
@@ -65,7 +65,13 @@ impl Module for Cron {
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let present = args.text("state") == "present";
         let name = args.text("name");
-        if args.has("cron_file") && present && !args.bool("env") && !args.has("user") {
+        let file = args.nonempty("cron_file");
+        if file == Some("/etc/crontab") {
+            return Err(Failure::new(
+                "/etc/crontab belongs to the system: name a file in /etc/cron.d as `cron_file`",
+            ));
+        }
+        if file.is_some() && present && !args.bool("env") && args.nonempty("user").is_none() {
             return Err(Failure::new("To use cron_file=... parameter you must specify user=... as well"));
         }
         let times = ["minute", "hour", "day", "month", "weekday"].map(|field| args.text(field));
@@ -77,7 +83,8 @@ impl Module for Cron {
         if present && args.str("job").is_none() {
             return Err(Failure::new("You must specify 'job' to install a new cron job or variable"));
         }
-        if (args.has("insertafter") || args.has("insertbefore")) && !args.bool("env") {
+        let (below, above) = (args.nonempty("insertafter"), args.nonempty("insertbefore"));
+        if below.or(above).is_some() && present && !args.bool("env") {
             return Err(Failure::new("Insertafter and insertbefore parameters are valid only with env=yes"));
         }
         let crontab = Crontab::of(args);
@@ -90,7 +97,7 @@ impl Module for Cron {
                 return Err(Failure::new("Invalid name for environment variable"));
             }
             if present {
-                table.set_variable(name, job, args.str("insertafter"), args.str("insertbefore"))?;
+                table.set_variable(name, job, below, above)?;
             } else {
                 table.remove_variable(name);
             }
@@ -100,7 +107,7 @@ impl Module for Cron {
             if job.contains(['\n', '\r']) {
                 return Err(Failure::new("Job should not contain line breaks"));
             }
-            let owner = args.has("cron_file").then(|| args.text("user"));
+            let owner = file.map(|_| args.text("user"));
             let line = table::job_line(&times, args.str("special_time"), owner, job, args.bool("disabled"));
             table.set_job(name, &line);
         } else {
@@ -119,7 +126,7 @@ impl Module for Cron {
             }
             if removed { crontab.remove()? } else { crontab.write(ctx, &after)? }
         }
-        if let Some(file) = args.str("cron_file") {
+        if let Some(file) = file {
             outcome.set("cron_file", file);
             if Path::new(file).extension().is_some() && !file.starts_with('/') {
                 warnings.push(
@@ -146,7 +153,7 @@ impl Module for Cron {
 }
 
 /// A crontab.
-pub(crate) enum Crontab<'a> {
+enum Crontab<'a> {
     /// A file with a user field, usually in `/etc/cron.d`.
     File(String),
     /// The crontab of a user; `None` is the user who runs the task.
@@ -154,11 +161,11 @@ pub(crate) enum Crontab<'a> {
 }
 
 impl<'a> Crontab<'a> {
-    pub(crate) fn of(args: &'a Args) -> Self {
-        match args.str("cron_file") {
+    fn of(args: &'a Args) -> Self {
+        match args.nonempty("cron_file") {
             Some(file) if file.starts_with('/') => Crontab::File(file.to_owned()),
             Some(file) => Crontab::File(format!("/etc/cron.d/{file}")),
-            None => Crontab::User(args.str("user")),
+            None => Crontab::User(args.nonempty("user")),
         }
     }
 
@@ -184,7 +191,7 @@ impl<'a> Crontab<'a> {
         })
     }
 
-    pub(crate) fn read(&self, ctx: &Ctx) -> Result<Option<String>, Failure> {
+    fn read(&self, ctx: &Ctx) -> Result<Option<String>, Failure> {
         match self {
             Crontab::File(path) => match files::read_text(path) {
                 Ok(text) => Ok(Some(text)),
@@ -203,7 +210,7 @@ impl<'a> Crontab<'a> {
         }
     }
 
-    pub(crate) fn backup(&self, text: &str) -> Result<Option<String>, Failure> {
+    fn backup(&self, text: &str) -> Result<Option<String>, Failure> {
         if let Crontab::File(path) = self {
             return files::backup(path);
         }
@@ -219,7 +226,7 @@ impl<'a> Crontab<'a> {
         Ok(Some(path))
     }
 
-    pub(crate) fn write(&self, ctx: &Ctx, text: &str) -> Result<(), Failure> {
+    fn write(&self, ctx: &Ctx, text: &str) -> Result<(), Failure> {
         match self {
             Crontab::File(path) => {
                 let new = !Path::new(path).exists();

@@ -89,7 +89,7 @@ impl Module for SystemdService {
         let scope = args.str("scope").unwrap_or("system");
         let manager = Systemctl::of(ctx, scope, args.bool("no_block"), args.bool("force"))?;
         reload(&manager, args, ctx)?;
-        let Some(unit) = args.str("name") else {
+        let Some(unit) = args.nonempty("name") else {
             return Ok(Outcome::ok().with("name", Value::Null).with("status", Dict::new()));
         };
         let request =
@@ -179,26 +179,24 @@ fn manage(manager: &Systemctl<'_>, ctx: &Ctx, unit: &str, request: Request<'_>) 
             "This module does not currently support using glob patterns, found '{glob}' in service name: {unit}"
         )));
     }
-    let seen = observe(manager, unit, request)?;
-    let outcome = Outcome::ok().with("name", unit).with("status", seen.status.clone());
-    let (planned, state) = match changes(unit, request, &seen) {
-        Ok(found) => found,
-        Err(missing) => {
-            // a unit that is not installed yet can be masked, so that its package does not start it
-            if let Some(mask) = mask_change(request, &seen).filter(|_| !ctx.check) {
-                apply(manager, unit, mask)?;
-            }
-            return Err(missing);
-        }
-    };
-    let mut outcome = outcome;
+    let mut seen = observe(manager, unit, request)?;
+    let mut outcome = Outcome::ok().with("name", unit).with("status", seen.status.clone());
+    // First, since a mask hides whether a unit is enabled. A unit that is not installed yet can be masked, too, so that its
+    // package does not start it.
+    let mask = mask_change(request, &seen).filter(|_| !ctx.check);
+    if let Some(mask) = mask {
+        apply(manager, unit, mask)?;
+        seen.masked = request.masked;
+        seen.enabled = request.enabled.map(|_| is_enabled(manager, unit)).transpose()?;
+    }
+    let (planned, state) = changes(unit, request, &seen)?;
     if let Some(enabled) = request.enabled {
         outcome.set("enabled", enabled);
     }
     if let Some(state) = state {
         outcome.set("state", state);
     }
-    outcome.set_changed(!planned.is_empty());
+    outcome.set_changed(mask.is_some() || !planned.is_empty());
     if request.state.is_some() && seen.offline {
         outcome = outcome.warn(
             "Target is a chroot or systemd is offline. This can lead to false positives or prevent the init system tools from working.",
@@ -233,7 +231,6 @@ fn reload(manager: &Systemctl<'_>, args: &Args, ctx: &Ctx) -> Result<(), Failure
 
 fn observe(manager: &Systemctl<'_>, unit: &str, request: Request<'_>) -> Result<UnitState, Failure> {
     let mut seen = UnitState { found: systemd::has_init_script(unit), ..UnitState::default() };
-    let scripted = seen.found;
     let shown = manager.call_on("show", unit, &[])?;
     if shown.ok() && !systemd::was_ignored(&shown) {
         seen.status = systemd::properties(&shown.stdout_text());
@@ -265,16 +262,20 @@ fn observe(manager: &Systemctl<'_>, unit: &str, request: Request<'_>) -> Result<
         seen.masked = Some(output.stdout_text().trim() == "masked");
     }
     if request.enabled.is_some() && (seen.found || request.masked.is_some()) {
-        let output = manager.call_on("is-enabled", unit, &["-l"])?;
-        let printed = output.stdout_text();
-        let by_script = scripted
-            && output.rc == 1
-            && (!printed.trim().ends_with("disabled") || systemd::script_is_enabled(unit, None));
-        seen.enabled = Some(by_script || systemd::says_enabled(output.rc, &printed));
+        seen.enabled = Some(is_enabled(manager, unit)?);
     }
     seen.offline = !seen.status.contains_key("ActiveState")
         && (systemd::is_chroot() || std::env::var("SYSTEMD_OFFLINE").is_ok_and(|value| value == "1"));
     Ok(seen)
+}
+
+fn is_enabled(manager: &Systemctl<'_>, unit: &str) -> Result<bool, Failure> {
+    let output = manager.call_on("is-enabled", unit, &["-l"])?;
+    let printed = output.stdout_text();
+    let by_script = output.rc == 1
+        && systemd::has_init_script(unit)
+        && (!printed.trim().ends_with("disabled") || systemd::script_is_enabled(unit, None));
+    Ok(by_script || systemd::says_enabled(output.rc, &printed))
 }
 
 fn mask_change(request: Request<'_>, seen: &UnitState) -> Option<Change> {

@@ -29,7 +29,7 @@ static SPEC: Spec = Spec::new("mount", "Mounts and unmounts file systems, and ma
         Param::str("state")
             .required()
             .choices(&["absent", "absent_from_fstab", "mounted", "present", "unmounted", "remounted", "ephemeral"])
-            .doc("`mounted`: in `fstab` and mounted; `present`: in `fstab`; `ephemeral`: mounted, without `fstab`; `absent`: unmounted, removed from `fstab`, and the mount point deleted; `unmounted`: unmounted, without a change of `fstab`."),
+            .doc("`mounted`: in `fstab` and mounted; `present`: in `fstab`; `ephemeral`: mounted, without `fstab`; `absent`: if it is in `fstab`, removed there, unmounted, and the mount point deleted; `unmounted`: unmounted, without a change of `fstab`."),
         Param::str("fstab").doc("Path of the file to use instead of `/etc/fstab`."),
         Param::bool("boot").default_bool(true).doc("Mounts the file system at boot. If false, adds the option `noauto`."),
         Param::bool("backup").default_bool(false).doc("Keeps a copy of the previous `fstab`."),
@@ -47,9 +47,12 @@ impl Module for Mount {
 
     fn run(&self, args: &Args, ctx: &Ctx) -> Result<Outcome, Failure> {
         let fstab = args.str("fstab").unwrap_or("/etc/fstab");
-        let path = args.text("path").trim_end_matches('/');
-        let path = if path.is_empty() { "/" } else { path };
-        let mut options = args.str("opts").unwrap_or("defaults").to_owned();
+        let path = args.text("path");
+        if fstab.is_empty() || path.is_empty() {
+            return Err(Failure::new("`path` and `fstab` must not be empty"));
+        }
+        // an empty field would shift the later ones
+        let mut options = args.nonempty("opts").unwrap_or("defaults").to_owned();
         if !args.bool("boot") && !options.split(',').any(|option| option == "noauto") {
             options += ",noauto";
         }
@@ -58,8 +61,8 @@ impl Module for Mount {
             src: args.text("src"),
             fstype: args.text("fstype"),
             options: &options,
-            dump: args.text("dump"),
-            passno: args.text("passno"),
+            dump: args.nonempty("dump").unwrap_or("0"),
+            passno: args.nonempty("passno").unwrap_or("0"),
         };
         let mut task = Task { args, ctx, fstab, entry, backup: String::new() };
         let changed = match args.text("state") {
@@ -207,15 +210,10 @@ impl Task<'_> {
     }
 
     fn remove(&mut self) -> Result<bool, Failure> {
-        let mut changed = self.remove_entry()?;
-        if self.mounted_device().is_some() {
-            changed = true;
-            if !self.ctx.check {
-                let output = self.run(&["umount", self.entry.path])?;
-                if !output.ok() {
-                    return Err(self.failure("unmounting", &output));
-                }
-            }
+        let changed = self.remove_entry()?;
+        // what `fstab` lacks stays mounted
+        if changed {
+            self.unmount()?;
         }
         // delete the mount point; this fails if it is not empty
         if changed && !self.ctx.check && Path::new(self.entry.path).is_dir() {
@@ -362,7 +360,7 @@ fn is_same_mount(line: &str, entry: &Entry<'_>) -> bool {
     if entry.path == "none" || entry.fstype == "swap" && found.fstype == "swap" {
         return found.mount == entry.path && found.device == entry.src;
     }
-    found.mount.trim_end_matches('/') == entry.path.trim_end_matches('/')
+    found.mount == entry.path
 }
 
 fn with_entry(text: &str, entry: &Entry<'_>) -> String {
@@ -370,13 +368,10 @@ fn with_entry(text: &str, entry: &Entry<'_>) -> String {
     let mut lines: Vec<String> = Vec::new();
     let mut done = false;
     for line in text.lines() {
-        if !is_same_mount(line, entry) {
-            lines.push(line.to_owned());
-        } else if !done {
-            done = true;
-            let same = line.split_whitespace().eq(wanted.split_whitespace());
-            lines.push(if same { line.to_owned() } else { wanted.clone() });
-        }
+        let is_own = is_same_mount(line, entry);
+        done |= is_own;
+        let stays = !is_own || line.split_whitespace().eq(wanted.split_whitespace());
+        lines.push(if stays { line.to_owned() } else { wanted.clone() });
     }
     if !done {
         lines.push(wanted);

@@ -111,7 +111,7 @@ enum Edit {
 impl Search {
     fn of(args: &Args) -> Result<Search, Failure> {
         let compile = |pattern: &str| Regex::new(pattern, RegexFlags::default());
-        let insert = match (args.str("insertafter"), args.str("insertbefore")) {
+        let insert = match (args.nonempty("insertafter"), args.nonempty("insertbefore")) {
             (Some("EOF") | None, None) => Insert::End,
             (Some("BOF"), _) | (_, Some("BOF")) => Insert::Begin,
             (Some(pattern), _) => Insert::After(compile(pattern)?),

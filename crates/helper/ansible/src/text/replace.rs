@@ -53,7 +53,7 @@ impl Module for Replace {
             return Err(Failure::new(format!("Path {path} does not exist !")).with("rc", 257i64));
         }
         let text = FileText::read_encoded(path, true, args)?.with_line_ends(args);
-        let section_pattern = match (args.str("after"), args.str("before")) {
+        let section_pattern = match (args.nonempty("after"), args.nonempty("before")) {
             (Some(after), Some(before)) => Some(format!("{after}(?P<subsection>.*?){before}")),
             (Some(after), None) => Some(format!("{after}(?P<subsection>.*)")),
             (None, Some(before)) => Some(format!("(?P<subsection>.*){before}")),
@@ -63,9 +63,10 @@ impl Module for Replace {
             None => (0, text.text.len()),
             Some(pattern) => {
                 let regex = Regex::new(pattern, RegexFlags { dotall: true, ..RegexFlags::default() })?;
-                let found = regex.search(&text.text)?;
-                if let Some(section) = found.and_then(|found| found.named("subsection")) {
-                    section
+                if let Some(found) = regex.search(&text.text)? {
+                    found.named("subsection").ok_or_else(|| {
+                        Failure::new(format!("`after` and `before` select no text in {pattern}: put alternatives in parentheses"))
+                    })?
                 } else {
                     let msg =
                         format!("Pattern for before/after params did not match the given file: {pattern}");

@@ -56,7 +56,7 @@ pub(super) fn copy_file(args: &Args, ctx: &Ctx, src: &str, metadata: &Metadata) 
     let hash = source.hash()?;
     let sums = sums_of(src);
     if let (Some(expected), Some(found)) =
-        (args.str("checksum"), sums.get("checksum").and_then(Value::as_str))
+        (args.nonempty("checksum"), sums.get("checksum").and_then(Value::as_str))
         && expected != found
     {
         return Err(Failure::new("Copied file does not match the expected checksum. Transfer failed.")

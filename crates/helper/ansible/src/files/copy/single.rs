@@ -111,8 +111,8 @@ impl CopyDestination {
             backup: args.bool("backup"),
             force: args.bool("force"),
             follow: args.bool("follow"),
-            validate: args.str("validate").map(str::to_owned),
-            checksum: args.str("checksum").map(str::to_owned),
+            validate: args.nonempty("validate").map(str::to_owned),
+            checksum: args.nonempty("checksum").map(str::to_owned),
             ..CopyDestination::default()
         }
     }
@@ -122,6 +122,11 @@ impl CopyDestination {
             self.dest = files::real_path(&self.dest);
         }
     }
+}
+
+/// Whether the destination needs no new file. A link that is not followed is replaced, whatever its target contains.
+pub(super) fn is_in_place(dest: &str, follow: bool, hash: &Hash, size: Option<u64>) -> bool {
+    (follow || FileKind::at(dest) != FileKind::Link) && files::has_content(dest, hash, size)
 }
 
 /// Copies content to its destination. The result is the same as that of ansible-core's `copy` from the controller.
@@ -138,7 +143,7 @@ pub(super) fn copy_file(
         return Ok(Outcome::ok().with("dest", settings.dest).with("src", settings.shown_source).plain());
     }
     let hash = source.hash()?;
-    if files::has_content(&settings.dest, &hash, source.size()) {
+    if is_in_place(&settings.dest, settings.follow, &hash, source.size()) {
         return set_attributes(settings, ctx);
     }
     ctx.end_if_tentative()?;

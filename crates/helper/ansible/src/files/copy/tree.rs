@@ -80,7 +80,7 @@ impl Prefetch {
             if kept {
                 continue;
             }
-            if files::has_content(&dest, &hash, Some(size)) {
+            if super::single::is_in_place(&dest, args.bool("follow"), &hash, Some(size)) {
                 prefetch.unchanged.insert(number);
             } else if size <= SMALL {
                 // larger content is written directly to its file when that file is copied

@@ -32,7 +32,7 @@ impl Times {
             let text = args.str(name).unwrap_or(if state == "touch" { "now" } else { "preserve" });
             let pattern = args.text(&format!("{name}_format")).to_owned();
             match text {
-                "preserve" | "" => Ok(Time::Keep),
+                "preserve" => Ok(Time::Keep),
                 "now" => Ok(Time::Now),
                 text => clock::parse(text, &pattern).map(Time::At).map_err(|_| {
                     Failure::new(format!(

@@ -61,7 +61,8 @@ pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
         if same.ok()
             || same.rc == 1 && same.stdout_text().lines().all(is_wanted) && same.stderr_text().is_empty()
         {
-            outcome.set_changed(apply_attributes(job, &list)?);
+            outcome.set_changed(false);
+            finish(job, &list, &mut outcome)?;
             return Ok(outcome);
         }
         common("--extract")
@@ -78,12 +79,13 @@ pub(super) fn run(job: &Job<'_>) -> Result<Outcome, Failure> {
         return Err(Failure::new(format!("failed to unpack {} to {}", job.src, job.dest))
             .with("extract_results", results));
     }
-    apply_attributes(job, &list)?;
+    finish(job, &list, &mut outcome)?;
     Ok(outcome.with("extract_results", results))
 }
 
-/// Gives the task's owner, group and mode to the files that this command lists, as far as they are in the destination.
-fn apply_attributes(job: &Job<'_>, list: &[String]) -> Result<bool, Failure> {
+/// Gives the task's owner, group and mode to the files that this command lists, as far as they are in the destination,
+/// and adds them to the result.
+fn finish(job: &Job<'_>, list: &[String], outcome: &mut Outcome) -> Result<(), Failure> {
     let command =
         job.ctx.command(list).env("TAR_OPTIONS", "--show-transformed-names --quoting-style=literal");
     let (names, dest) = (job.ctx.run(&command)?.stdout_text(), Path::new(&job.dest));
@@ -91,7 +93,8 @@ fn apply_attributes(job: &Job<'_>, list: &[String]) -> Result<bool, Failure> {
         let real = path.file_name().and(path.parent()).and_then(|parent| parent.canonicalize().ok());
         real.zip(dest.canonicalize().ok()).is_some_and(|(parent, dest)| parent.starts_with(dest))
     };
-    let mut unpacked = Unpacked::default();
+    let mut unpacked =
+        Unpacked { has_dest: names.lines().any(|name| matches!(name, "" | "./")), ..Unpacked::default() };
     for path in
         names.lines().map(|name| dest.join(name.trim_start_matches('/'))).filter(|path| is_inside(path))
     {
@@ -99,7 +102,13 @@ fn apply_attributes(job: &Job<'_>, list: &[String]) -> Result<bool, Failure> {
         unpacked.paths.insert(path.components().collect());
     }
     unpacked.paths.retain(|path| is_inside(path));
-    job.apply_attributes(&unpacked)
+    if job.apply_attributes(&unpacked)? {
+        outcome.set_changed(true);
+    }
+    if job.args.bool("list_files") {
+        outcome.set("files", names.lines().collect::<Value>());
+    }
+    Ok(())
 }
 
 fn compression(format: ArchiveFormat) -> Option<&'static str> {

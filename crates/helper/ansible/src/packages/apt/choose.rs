@@ -261,7 +261,7 @@ pub(super) fn file_is_missing(ctx: &Ctx, args: &Args, path: &str) -> Result<bool
     if order.is_lt() && !args.bool("allow_downgrade") && !args.bool("force") {
         return Err(Failure::new("A later version is already installed"));
     }
-    Ok(order.is_ne() || current.is_unconfigured() || args.bool("force"))
+    Ok(order.is_ne() || current.is_unconfigured())
 }
 
 #[cfg(test)]

@@ -42,7 +42,7 @@ pub(super) fn without_banner(text: &str) -> String {
 }
 
 /// The name of the variable that a line sets; `None` if it sets none.
-pub(crate) fn variable_name(line: &str) -> Option<&str> {
+fn variable_name(line: &str) -> Option<&str> {
     let (name, _) = line.trim_start().split_once('=')?;
     let name = name.trim_end();
     (!name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')).then_some(name)
@@ -72,10 +72,9 @@ impl CronLines {
 
     pub(super) fn set_job(&mut self, name: &str, line: &str) {
         match self.find(name) {
-            Some(at) if at + 1 < self.0.len() && !self.0[at + 1].starts_with(MARK) => {
-                line.clone_into(&mut self.0[at + 1]);
-            }
-            Some(at) => self.0.insert(at + 1, line.to_owned()),
+            // as in ansible-core, only the first job of that name decides whether anything changes
+            Some(at) if self.0.get(at + 1).is_some_and(|known| known == line) => {}
+            Some(_) => self.replace_jobs(name, &[format!("{MARK}{name}"), line.to_owned()]),
             None => {
                 // an identical line without a name gets the name
                 if let Some(at) = self.0.iter().position(|known| known == line)
@@ -91,10 +90,18 @@ impl CronLines {
     }
 
     pub(super) fn remove_job(&mut self, name: &str) {
-        if let Some(at) = self.find(name) {
-            self.0.remove(at);
-            if at < self.0.len() && !self.0[at].starts_with(MARK) {
-                self.0.remove(at);
+        self.replace_jobs(name, &[]);
+    }
+
+    /// Puts these lines in the place of each job with this name.
+    fn replace_jobs(&mut self, name: &str, new: &[String]) {
+        let mut lines = std::mem::take(&mut self.0).into_iter().peekable();
+        while let Some(line) = lines.next() {
+            if line.strip_prefix(MARK) == Some(name) {
+                lines.next_if(|job| !job.starts_with(MARK));
+                self.0.extend_from_slice(new);
+            } else {
+                self.0.push(line);
             }
         }
     }
@@ -110,7 +117,10 @@ impl CronLines {
         let at =
             |table: &CronLines, name: &str| table.0.iter().position(|line| variable_name(line) == Some(name));
         if let Some(at) = at(self, name) {
-            self.0[at] = line;
+            if self.0[at] != line {
+                let settings = self.0.iter_mut().filter(|known| variable_name(known) == Some(name));
+                settings.for_each(|known| known.clone_from(&line));
+            }
             return Ok(());
         }
         let place = match (after, before) {
