@@ -1,14 +1,3 @@
-# Before the hosts are examined, since the other run may change them.
-- name: Wait until no other run works on the etcd cluster or its clients
-  etcd_patroni:
-    state: locked
-    cluster: "{{ pg_etcd_cluster }}"
-  any_errors_fatal: true
-  when:
-    - ansible_run_tags | list != ['pg_verify']
-    - groups['etcd'] | default([]) | map('extract', hostvars) | map(attribute='etcd_cluster', default='') | select('equalto', pg_etcd_cluster) | list != []
-  tags: always
-
 - ansible.builtin.import_tasks: assert.yml
   tags: pg_assert
 

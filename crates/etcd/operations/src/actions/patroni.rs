@@ -94,10 +94,7 @@ pub(super) async fn patroni(call: &EtcdCall<'_>, guard: &Guard) -> Result<Dict, 
 /// The requests that need the etcd cluster.
 async fn with_cluster(call: &EtcdCall<'_>, guard: &Guard, request: &Request) -> Result<Dict, TaskFailure> {
     let session = EtcdSession::open(call).await?;
-    let needs_no_host = match request {
-        Request::Restored { snapshot, .. } => !snapshot.patroni.is_empty(),
-        _ => matches!(request, Request::Locked),
-    };
+    let needs_no_host = matches!(request, Request::Restored { snapshot, .. } if !snapshot.patroni.is_empty());
     if request.hosts().is_empty() && !needs_no_host {
         return Ok(dict! {"changed" => false, "changes" => Value::list(Vec::new())});
     }
@@ -137,7 +134,6 @@ async fn with_cluster(call: &EtcdCall<'_>, guard: &Guard, request: &Request) -> 
     };
 
     match request {
-        Request::Locked => return Box::pin(work.lock()).await,
         Request::Reachable { hosts, on } => {
             return Box::pin(examine::reachable(&work.store.session, hosts, on)).await;
         }
@@ -221,19 +217,6 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
-    /// `state: locked`. Without a quorum there is no lock, so that a run can still lead Patroni to other members.
-    async fn lock(&mut self) -> Result<Dict, TaskFailure> {
-        let session = &mut self.store.session;
-        if !self.call.check {
-            let seen = session.look().await;
-            let (name, endpoints) = (session.cluster.name(), session.endpoints(&seen));
-            let locked =
-                self.guard.acquire_run_lock(self.call, name, &session.reach.access, &endpoints, &seen).await;
-            locked.map_err(|refusal| session.refused(refusal))?;
-        }
-        Ok(dict! {"changed" => false})
-    }
-
     /// The Patronis on these hosts.
     async fn find(&mut self, hosts: &[String], required: bool) -> Result<Vec<Instance>, TaskFailure> {
         let mut found = Vec::new();

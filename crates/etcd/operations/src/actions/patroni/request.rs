@@ -73,8 +73,6 @@ pub(crate) enum Request {
     Restored { hosts: Vec<String>, snapshot: Snapshot, required: bool },
 
     // The steps of `pgsql.yml`. `hosts` are the instances of one cluster, and `on` those that the play changes.
-    /// The run has the lock of the etcd cluster, if that has a quorum.
-    Locked,
     /// Returns the values that the task's host determines, and the `refusals` of the inventory.
     Examined { hosts: Vec<String>, on: Vec<String> },
     /// The instances reach each other's ports.
@@ -125,7 +123,7 @@ impl Request {
             | Self::Reachable { hosts, .. }
             | Self::Configured { hosts, .. }
             | Self::Verified { hosts, .. } => hosts,
-            Self::Locked | Self::Copied { .. } | Self::Explained { .. } => &[],
+            Self::Copied { .. } | Self::Explained { .. } => &[],
         }
     }
 
