@@ -114,8 +114,7 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::path("executable").doc("Shell to use instead of the login shell."),
     ])
     .free_form()
-    .check(CheckSupport::None)
-    .visible_to_others(),
+    .check(CheckSupport::None),
     action("reboot", "Reboot a host and wait until it is back", &[
         Param::int("reboot_timeout").default_int(600).doc("Seconds to wait for the boot, and again for the test command."),
         Param::int("connect_timeout").doc("Seconds to wait for each connection."),
@@ -127,8 +126,7 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::str("reboot_command").doc("Command to reboot with, instead of the default one."),
         Param::str("boot_time_command").doc("Command whose output differs after each boot."),
     ])
-    .check(CheckSupport::Partial)
-    .visible_to_others(),
+    .check(CheckSupport::Partial),
     action("set_fact", "Set variables of a host", &[
         Param::bool("cacheable").default_bool(false).doc("Cache the variables as facts. All other parameters are the variables to set."),
     ])
@@ -146,8 +144,7 @@ pub(super) static ACTIONS: &[Spec] = &[
             .doc("Directories to search for the `shutdown` program."),
     ])
     .collection("community.general")
-    .check(CheckSupport::Partial)
-    .visible_to_others(),
+    .check(CheckSupport::Partial),
     action("template", "Create a file from a template", &[
         Param::path("src").required().doc("Path of the template on the controller."),
         Param::path("dest").required().doc("Path of the file on the host."),
@@ -177,6 +174,5 @@ pub(super) static ACTIONS: &[Spec] = &[
         Param::int("delay").default_int(0).doc("Seconds before the first try."),
         Param::int("sleep").default_int(1).doc("Seconds between tries."),
         Param::int("connect_timeout").default_int(5).doc("Seconds for each try."),
-    ])
-    .visible_to_others(),
+    ]),
 ];

@@ -12,11 +12,9 @@ pub mod compile;
 mod debugger;
 mod diagnose;
 mod includes;
-mod machines;
 mod notify;
 mod outbox;
 mod results;
-#[expect(clippy::needless_update, reason = "it names only the rules for barriers that a run sets")]
 mod runner;
 mod schedule;
 pub mod summary;

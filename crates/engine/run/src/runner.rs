@@ -6,13 +6,12 @@
 
 use super::Run;
 use super::batch::Batch;
-use super::machines::Machines;
 use super::schedule::{Rules, Schedule};
 use crate::compile::{CompiledPlay, PlayCompiler, batch_sizes, in_order, name_of};
 use quorate_playbook::diag::Diag;
 use quorate_playbook::playbook::{InheritedKeyword, Play, TaskEntry};
 use quorate_playbook::program::barriers::BarrierRules;
-use quorate_playbook::program::{Barrier, Program, StepContext, StepId, TagFilter};
+use quorate_playbook::program::{Program, StepContext, StepId, TagFilter};
 use quorate_report::{Event, Recap};
 use quorate_value::{Dict, Value, str_of};
 use quorate_vars::{PlayVars, TaskScope, render};
@@ -321,35 +320,20 @@ impl Runner {
             Some(value) => value.to_bool_loose().unwrap_or(false),
             None => self.run.shared.options.force_handlers || settings.flag("DEFAULT_FORCE_HANDLERS"),
         };
-        let scopes = names.iter().map(|name| TaskScope::new(&self.run.shared, vars, name, None));
-        let machines = if free { Machines::default() } else { Machines::of(scopes, &base.keywords) };
-        let linear = self.asks
-            || quorate_playbook::environment("QUORATE_GATES").as_deref() == Some("all")
-            || super::debugger::possible(&self.run, &strategy, &program);
-        let barriers = BarrierRules {
-            play: base.keywords.clone(),
-            all: match (linear, machines.controller && names.len() > 1) {
-                (true, _) => Some(Barrier::Asked),
-                (false, true) => Some(Barrier::Controller),
-                (false, false) => None,
-            },
-            none: free,
-            counts_failures: max_fail.is_some(),
-            ..BarrierRules::default()
-        };
+        let barriers =
+            BarrierRules { play: base.keywords.clone(), none: free, counts_failures: max_fail.is_some() };
         let rules = Rules {
             barriers,
             free,
             forks: self.run.shared.options.forks.max(1),
             force_handlers,
             max_fail,
-            // on the controller, a later task may read a file that an earlier one writes
-            pipelines: self.pipelines() && !machines.controller,
+            pipelines: self.pipelines() && !super::debugger::possible(&self.run, &strategy, &program),
             asks: self.asks,
             ansible_compat: self.run.shared.options.ansible_mode,
         };
         let debugs = super::debugger::debugs_all_tasks(&self.run, &strategy);
-        let schedule = Schedule::new(program, handlers, rules, names.len(), machines);
+        let schedule = Schedule::new(program, handlers, rules, names.len());
         Ok(Batch::new(vars.clone(), names.clone(), schedule, free, debugs))
     }
 

@@ -359,15 +359,6 @@ pub enum CheckSupport {
     None,
 }
 
-/// Where the effects of a module can be observed. This decides which steps of a play get a barrier.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
-    /// Only on its host, such as files and users. Other hosts do not wait for it.
-    Host,
-    /// Also on other hosts: services, commands, packages, downloads. Such tasks run in the same order on all hosts.
-    World,
-}
-
 /// The description of a module: name, parameters, rules, documentation.
 #[derive(Debug, Clone, Copy)]
 pub struct Spec {
@@ -389,8 +380,6 @@ pub struct Spec {
     pub check: CheckSupport,
     /// Whether the module reports differences in diff mode.
     pub diff: bool,
-    /// Where the module's effects can be observed.
-    pub reach: Reach,
     /// Whether the module accepts text that is not `k=v`, as `_raw_params`.
     pub free_form: bool,
     /// Whether parameters outside the table are accepted.
@@ -410,7 +399,6 @@ impl Spec {
             files: false,
             check: CheckSupport::Full,
             diff: false,
-            reach: Reach::Host,
             free_form: false,
             any_params: false,
         }
@@ -473,11 +461,6 @@ impl Spec {
     /// Sets that the module reports differences in diff mode.
     pub const fn diff(mut self) -> Self {
         self.diff = true;
-        self
-    }
-    /// Sets [`Reach::World`]: other hosts can observe what the module does.
-    pub const fn visible_to_others(mut self) -> Self {
-        self.reach = Reach::World;
         self
     }
     /// Accepts text that is not `k=v`, as `_raw_params`.

@@ -1,8 +1,7 @@
 //! What the controller knows about actions and modules, except for their parameters: one table for the loader,
-//! barriers, the scheduler, journals, forecasts and messages.
+//! the scheduler, journals, forecasts and messages.
 //!
-//! A module that is not in the table runs only on the host. Its specification says whether it affects anything but its
-//! host.
+//! A module that is not in the table runs only on the host.
 
 use super::short_name;
 use Executor::{Both, Controller, Host, Scheduler};
@@ -29,8 +28,6 @@ pub struct ActionSpec {
     pub runs: Executor,
     /// Whether it accepts free text as arguments.
     free_form: bool,
-    /// Whether it reads and changes nothing but its own host, so that no other host has to wait for it.
-    own_host: bool,
     /// Whether a resumed run executes it again, because it only reads, decides, or changes variables of the controller.
     /// Its result must be current (facts, decisions of the guard, locks), or executing it costs nothing.
     again: bool,
@@ -41,16 +38,12 @@ pub struct ActionSpec {
 }
 
 const fn action(name: &'static str, runs: Executor) -> ActionSpec {
-    ActionSpec { name, runs, free_form: false, own_host: false, again: false, once: false, evaluates: &[] }
+    ActionSpec { name, runs, free_form: false, again: false, once: false, evaluates: &[] }
 }
 
 impl ActionSpec {
     const fn free_form(mut self) -> Self {
         self.free_form = true;
-        self
-    }
-    const fn own_host(mut self) -> Self {
-        self.own_host = true;
         self
     }
     const fn again(mut self) -> Self {
@@ -71,13 +64,13 @@ impl ActionSpec {
 pub const ACTIONS: &[ActionSpec] = &[
     action("add_host", Controller).free_form().again().once(),
     action("ansible.posix.synchronize", Both),
-    action("assemble", Both).own_host(),
-    action("assert", Controller).own_host().again().evaluates(&["that"]),
+    action("assemble", Both),
+    action("assert", Controller).again().evaluates(&["that"]),
     action("async_status", Both),
     action("command", Host).free_form(),
     action("community.general.shutdown", Controller),
-    action("copy", Both).own_host(),
-    action("debug", Controller).own_host().again().evaluates(&["var"]),
+    action("copy", Both),
+    action("debug", Controller).again().evaluates(&["var"]),
     action("etcd_alarm", Controller),
     action("etcd_auth", Controller),
     action("etcd_backup_timer", Controller),
@@ -99,20 +92,20 @@ pub const ACTIONS: &[ActionSpec] = &[
     action("etcd_release", Controller),
     action("etcd_restore", Controller),
     action("etcd_role", Controller),
-    action("etcd_settings", Controller).own_host(),
+    action("etcd_settings", Controller),
     action("etcd_snapshot", Controller),
     action("etcd_snapshot_copy", Controller),
     action("etcd_snapshot_sync", Controller),
     action("etcd_user", Controller),
-    action("fail", Controller).own_host(),
+    action("fail", Controller),
     action("fetch", Controller),
-    action("gather_facts", Both).own_host().again(),
+    action("gather_facts", Both).again(),
     action("group_by", Controller).free_form().again(),
     action("import_role", Scheduler).free_form(),
     action("import_tasks", Scheduler).free_form(),
     action("include_role", Controller).free_form().again(),
     action("include_tasks", Controller).free_form().again(),
-    action("include_vars", Controller).free_form().own_host().again(),
+    action("include_vars", Controller).free_form().again(),
     action("meta", Scheduler).free_form().again(),
     action("package", Both),
     action("pause", Controller).once(),
@@ -121,14 +114,14 @@ pub const ACTIONS: &[ActionSpec] = &[
     action("reboot", Controller),
     action("script", Both).free_form(),
     action("service", Both),
-    action("set_fact", Controller).free_form().own_host().again(),
-    action("set_stats", Controller).own_host().again(),
+    action("set_fact", Controller).free_form().again(),
+    action("set_stats", Controller).again(),
     action("setup", Host).again(),
     action("shell", Host).free_form(),
-    action("template", Both).own_host(),
+    action("template", Both),
     action("unarchive", Both),
     action("uri", Both),
-    action("validate_argument_spec", Controller).own_host().again(),
+    action("validate_argument_spec", Controller).again(),
     action("wait_for", Host).again(),
     action("wait_for_connection", Controller).again(),
     action("win_command", Host).free_form(),
@@ -149,15 +142,6 @@ pub fn is_action(module: &str) -> bool {
 /// Whether the failures of an action are those of a module.
 pub fn runs_module(module: &str) -> bool {
     find(module).is_some_and(|action| action.runs == Both)
-}
-
-/// Whether a module reads and changes nothing but its own host.
-pub fn reach_is_host(module: &str) -> bool {
-    match find(module) {
-        Some(action) if action.runs != Host => action.own_host,
-        _ => quorate_module::catalogue::find(module)
-            .is_some_and(|module| module.spec().reach == quorate_module::spec::Reach::Host),
-    }
 }
 
 /// Whether a resumed run executes the module again.
@@ -208,7 +192,7 @@ mod tests {
 
     #[test]
     fn modules_that_are_not_listed_have_their_specification() {
-        assert!(reach_is_host("stat") && !reach_is_host("service") && !is_action("stat"));
+        assert!(!is_action("stat"));
         assert!(takes_free_form("ansible.builtin.shell") && takes_free_form("ansible.windows.win_shell"));
         assert!(runs_again("package_facts") && !runs_again("copy"));
     }

@@ -19,10 +19,6 @@ pub enum Barrier {
     Linear,
     /// One failure ends the play for all hosts.
     ErrorsFatal,
-    /// A host of the play is the controller, whose files all hosts read.
-    Controller,
-    /// The user steps through the play, or debugs it.
-    Asked,
 }
 
 impl Barrier {
@@ -31,8 +27,6 @@ impl Barrier {
         match self {
             Barrier::Linear => "the strategy is linear",
             Barrier::ErrorsFatal => "one failure ends the play",
-            Barrier::Controller => "a host of the play is the controller",
-            Barrier::Asked => "linear order was requested",
         }
     }
 }
@@ -42,8 +36,6 @@ impl Barrier {
 pub struct BarrierRules {
     /// Keywords of the play itself.
     pub play: Arc<Keywords>,
-    /// If set, no job is sent past a barrier, for this reason.
-    pub all: Option<Barrier>,
     /// Whether no position has a barrier (strategies `free` and `host_pinned`).
     pub none: bool,
     /// Whether `max_fail_percentage` is set.
@@ -65,7 +57,7 @@ pub fn barriers(program: &[Slot], rules: &BarrierRules) -> Vec<Option<Barrier>> 
         let fatal = keywords.get(InheritedKeyword::AnyErrorsFatal);
         let is_fatal = rules.counts_failures
             || fatal.is_some_and(|it| it.to_bool_loose() != Some(false) && !it.is_null());
-        Some(rules.all.unwrap_or(if is_fatal { Barrier::ErrorsFatal } else { Barrier::Linear }))
+        Some(if is_fatal { Barrier::ErrorsFatal } else { Barrier::Linear })
     };
     program.iter().map(|slot| before(slot).filter(|_| !rules.none)).collect()
 }

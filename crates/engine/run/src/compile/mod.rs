@@ -289,7 +289,6 @@ impl PlayCompiler {
             play: base.keywords.clone(),
             none: self.strategy(play, &scope)?.1,
             counts_failures: play.max_fail_percentage.is_some(),
-            ..BarrierRules::default()
         };
         let barriers = barriers(&program, &rules);
         let handlers: Vec<Arc<Step>> = handlers

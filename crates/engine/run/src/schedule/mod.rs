@@ -21,7 +21,6 @@ mod tests;
 pub(super) use host::HostStatus;
 pub(super) use meta::MetaAction;
 
-use super::machines::Machines;
 use host::{FailureOutcome, HostState, step_at};
 use positions::Positions;
 use quorate_playbook::diag::Diag;
@@ -211,13 +210,7 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    pub(super) fn new(
-        program: Program,
-        handler_slots: Program,
-        rules: Rules,
-        hosts: usize,
-        machines: Machines,
-    ) -> Self {
+    pub(super) fn new(program: Program, handler_slots: Program, rules: Rules, hosts: usize) -> Self {
         let mut schedule = Schedule {
             program,
             graph: PlayGraph::default(),
@@ -225,7 +218,7 @@ impl Schedule {
             rules,
             hosts: (0..hosts).map(|_| HostState::new(hosts)).collect(),
             counts: vec![Counts::default(); hosts],
-            positions: Positions::new(hosts, machines),
+            positions: Positions::new(hosts),
             handler_slots,
             handler_of: HashMap::new(),
             in_flight: 0,
@@ -573,7 +566,7 @@ impl Schedule {
                 continue;
             };
             let host = &mut self.hosts[index];
-            if host.at != at || host.busy || !self.positions.may_begin(index, at) {
+            if host.at != at || host.busy {
                 continue;
             }
             if host.ahead.first() == Some(step.id) {

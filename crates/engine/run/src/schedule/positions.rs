@@ -1,6 +1,5 @@
 //! The positions of a batch's hosts, indexed so that the cost of a step does not depend on the number of hosts.
 
-use crate::machines::Machines;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The positions of a batch's hosts.
@@ -20,16 +19,14 @@ pub(super) struct Positions {
     ready_at: Vec<Option<usize>>,
     /// The next barrier: steps from here on may begin only when all hosts have reached it.
     pub(super) barrier: usize,
-    machines: Machines,
 }
 
 impl Positions {
-    pub(super) fn new(hosts: usize, machines: Machines) -> Self {
+    pub(super) fn new(hosts: usize) -> Self {
         Positions {
             all_moved: true,
             counted: vec![None; hosts],
             ready_at: vec![None; hosts],
-            machines,
             ..Positions::default()
         }
     }
@@ -59,7 +56,6 @@ impl Positions {
             if let Some(at) = at {
                 *self.hosts_at.entry(at).or_default() += 1;
             }
-            self.machines.moved(host, before, at);
             self.counted[host] = at;
         }
         let before = self.ready_at[host];
@@ -78,15 +74,5 @@ impl Positions {
     pub(super) fn next_startable(&self, last: Option<(usize, usize)>) -> Option<(usize, usize)> {
         let from = last.map_or((0, 0), |(at, host)| (at, host + 1));
         self.ready.range(from..).next().copied().filter(|(at, _)| *at < self.barrier)
-    }
-
-    /// Whether no other host of the batch is the same machine.
-    pub(super) fn is_alone(&self, host: usize) -> bool {
-        !self.machines.is_shared(host)
-    }
-
-    /// Whether all hosts that are the same machine have reached a position.
-    pub(super) fn may_begin(&self, host: usize, position: usize) -> bool {
-        self.machines.may_begin(host, position)
     }
 }

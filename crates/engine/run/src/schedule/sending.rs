@@ -95,9 +95,7 @@ impl Schedule {
     fn send_ahead(&mut self, host: usize) {
         let queue = &self.hosts[host].ahead;
         if !self.rules.pipelines
-            || self.rules.barriers.all.is_some()
             || self.interrupted
-            || !self.positions.is_alone(host)
             || !queue.window.has_room(queue.steps.iter().map(|it| it.size).sum())
         {
             return;

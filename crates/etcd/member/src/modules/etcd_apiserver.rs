@@ -33,8 +33,7 @@ static SPEC: Spec = Spec::new(
     Param::bool("wait").default_bool(true).doc("Whether to wait until the processes have ended, or until a process of the API server with its present endpoints is ready."),
     Param::int("revision").default_int(0).doc("For `started`: also wait until the cache of the API server has reached this revision of etcd. This needs `kubectl` and the `admin.conf` of kubeadm."),
     Param::int("timeout").default_int(360).doc("Seconds to wait until the API server is ready."),
-])
-.visible_to_others();
+]);
 
 const PROGRAMS: [&str; 3] = ["kube-controller-manager", "kube-scheduler", API_SERVER];
 const API_SERVER: &str = "kube-apiserver";

@@ -42,8 +42,7 @@ static SPEC: Spec = Spec::new("etcd_service", "Starts, stops or removes the proc
         Param::bool("set_flags").default_bool(false).doc("With `stopped`: create a container again with the `flags` of `process`, without starting it."),
         Param::new("process", ParamType::Dict).options(PROCESS).apply_defaults().doc("How etcd runs."),
         Param::path("data").doc("The member's data directory. A pod counts as stopped once no process uses this directory."),
-    ])
-    .visible_to_others();
+    ]);
 
 impl Module for EtcdService {
     fn spec(&self) -> &'static Spec {

@@ -48,8 +48,7 @@ static SPEC: Spec = Spec::new("etcd_volume", "Moves or copies the data of a stop
         Param::str("unit").doc("For `restore`: as in `etcd_restore`."),
         Param::str("image").doc("For `restore`: as in `etcd_restore`."),
         Param::str("runtime").doc("For `restore`: as in `etcd_restore`."),
-    ])
-    .visible_to_others();
+    ]);
 
 impl Module for EtcdVolume {
     fn spec(&self) -> &'static Spec {

@@ -20,7 +20,7 @@ const CLUSTER: &str = "cluster";
 
 const fn module(name: &'static str, summary: &'static str) -> Spec {
     const PARAMS: &[Param] = &[Param::str(CLUSTER)];
-    Spec::new(name, summary).collection("quorate").visible_to_others().params(PARAMS).any_params()
+    Spec::new(name, summary).collection("quorate").params(PARAMS).any_params()
 }
 
 /// The modules that have requests.

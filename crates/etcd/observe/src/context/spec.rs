@@ -23,7 +23,7 @@ macro_rules! cluster {
 }
 
 const fn module(name: &'static str, summary: &'static str) -> Spec {
-    Spec::new(name, summary).collection("quorate").visible_to_others()
+    Spec::new(name, summary).collection("quorate")
 }
 
 const HOST: Param =

@@ -22,7 +22,6 @@ static SPEC: Spec = Spec::new("authorized_key", "Adds or removes SSH keys with w
     .collection("ansible.posix")
     .diff()
     // `key` may be a URL that another host serves
-    .visible_to_others()
     .params(&[
         Param::str("user").required().doc("The user whose `authorized_keys` file is changed."),
         Param { no_log: Some(false), ..Param::str("key") }

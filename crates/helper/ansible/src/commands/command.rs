@@ -50,16 +50,14 @@ static COMMAND: Spec = Spec::new("command", "Runs a program on the host, without
     .mutually_exclusive(&[&["_raw_params", "cmd", "argv"]])
     .required_one_of(&[&["_raw_params", "cmd", "argv"]])
     .check(CheckSupport::Partial)
-    .free_form()
-    .visible_to_others();
+    .free_form();
 
 static SHELL: Spec = Spec::new("shell", "Runs a command line on the host through a shell.")
     .params(&const { with_shell(true) })
     .mutually_exclusive(&[&["_raw_params", "cmd", "argv"]])
     .required_one_of(&[&["_raw_params", "cmd", "argv"]])
     .check(CheckSupport::Partial)
-    .free_form()
-    .visible_to_others();
+    .free_form();
 
 impl Module for CommandModule {
     fn spec(&self) -> &'static Spec {

@@ -27,8 +27,7 @@ static SPEC: Spec = Spec::new("expect", "Runs a command in a terminal and answer
             .doc("Seconds to wait for a prompt or for the end of the command; null means no limit."),
         Param::bool("echo").default_bool(false).doc("Includes the answers in the output."),
     ])
-    .check(CheckSupport::None)
-    .visible_to_others();
+    .check(CheckSupport::None);
 
 /// The answers to one kind of prompt.
 struct Answer {

@@ -34,8 +34,7 @@ static SPEC: Spec =
             Param::str("_version").hidden().doc("`ansible_version.full`; set by the controller."),
             Param::raw("_arguments").hidden().doc("The task's arguments; set by the controller."),
         ])
-        .check(CheckSupport::Full)
-        .visible_to_others();
+        .check(CheckSupport::Full);
 
 impl Module for Foreign {
     fn spec(&self) -> &'static Spec {

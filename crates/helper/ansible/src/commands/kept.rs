@@ -13,8 +13,7 @@ static SPEC: Spec = Spec::new("_kept", "Returns the results of tasks from interr
     .params(&[Param::list("seals", ParamType::Str)
         .hidden()
         .doc("IDs of the interrupted runs; set by the controller.")])
-    .check(CheckSupport::Full)
-    .visible_to_others();
+    .check(CheckSupport::Full);
 
 impl Module for Kept {
     fn spec(&self) -> &'static Spec {

@@ -32,8 +32,7 @@ static SPEC: Spec = Spec::new("script", "Copies a script from the controller to 
         Param::str("_original_basename").hidden().doc("Name of the script; set by the controller."),
     ])
     .check(CheckSupport::Partial)
-    .free_form()
-    .visible_to_others();
+    .free_form();
 
 impl Module for Script {
     fn spec(&self) -> &'static Spec {

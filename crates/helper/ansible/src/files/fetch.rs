@@ -10,7 +10,7 @@ use std::io::ErrorKind;
 /// The `fetch` module.
 pub struct Fetch;
 
-static SPEC: Spec = Spec::new("fetch", "Copies a file from the host to the controller.").visible_to_others().params(&[
+static SPEC: Spec = Spec::new("fetch", "Copies a file from the host to the controller.").params(&[
     Param::path("src").required().doc("Path of the file on the host."),
     Param::str("dest")
         .required()

@@ -79,8 +79,7 @@ static SPEC: Spec = Spec::new("synchronize", "Copies files and directories with 
         Param::list("link_dest", ParamType::Path)
             .doc("Directories whose unchanged files are hard-linked instead of copied."),
     ])
-    .diff()
-    .visible_to_others();
+    .diff();
 
 impl Module for Synchronize {
     fn spec(&self) -> &'static Spec {

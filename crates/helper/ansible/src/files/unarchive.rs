@@ -25,7 +25,6 @@ use std::path::{Path, PathBuf};
 pub struct Unarchive;
 
 static SPEC: Spec = Spec::new("unarchive", "Unpacks an archive into a directory on the host.")
-    .visible_to_others()
     .params(&[
         Param::path("src")
             .required()

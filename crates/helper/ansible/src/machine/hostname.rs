@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The `hostname` module.
 pub struct Hostname;
 
-static SPEC: Spec = Spec::new("hostname", "Sets the hostname.").visible_to_others().diff().params(&[
+static SPEC: Spec = Spec::new("hostname", "Sets the hostname.").diff().params(&[
     Param::str("name").operand().required().doc("The new hostname."),
     Param::str("use")
         .choices(&[

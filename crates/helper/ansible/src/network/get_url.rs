@@ -24,7 +24,7 @@ use std::time::Instant;
 /// The `get_url` module.
 pub struct GetUrl;
 
-static SPEC: Spec = Spec::new("get_url", "Downloads a file.").visible_to_others().files().params(&[
+static SPEC: Spec = Spec::new("get_url", "Downloads a file.").files().params(&[
     web::URL,
     Param::path("dest").required().doc("Path to save the file to. In an existing directory, the file keeps its name."),
     Param::bool("backup").default_bool(false).doc("Keep a copy of the previous file."),

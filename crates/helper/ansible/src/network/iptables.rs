@@ -98,8 +98,7 @@ static SPEC: Spec =
             RequiredIf::str("jump", "tee", &["gateway"]),
             RequiredIf::bool("flush", false, &["chain"]),
         ])
-        .required_by(&[("set_dscp_mark", &["jump"]), ("set_dscp_mark_class", &["jump"])])
-        .visible_to_others();
+        .required_by(&[("set_dscp_mark", &["jump"]), ("set_dscp_mark_class", &["jump"])]);
 
 impl Module for Iptables {
     fn spec(&self) -> &'static Spec {

@@ -24,7 +24,6 @@ pub struct Uri;
 
 static SPEC: Spec = Spec::new("uri", "Sends an HTTP request and returns the response.")
     .check(CheckSupport::None)
-    .visible_to_others()
     .files()
     .params(&[
         web::URL,

@@ -20,7 +20,6 @@ pub struct WaitFor;
 
 static SPEC: Spec = Spec::new("wait_for", "Waits until a port or a file is in the given state.")
     .check(CheckSupport::None)
-    .visible_to_others()
     .params(&[
         Param::str("host").default_str("127.0.0.1").doc("Host name or address to connect to."),
         Param::int("timeout").default_int(300).doc(

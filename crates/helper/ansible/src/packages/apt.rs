@@ -25,7 +25,6 @@ use std::time::{Duration, SystemTime};
 pub struct Apt;
 
 static SPEC: Spec = Spec::new("apt", "Installs, upgrades and removes packages of Debian and Ubuntu.")
-    .visible_to_others()
     .diff()
     .check(CheckSupport::Exact).params(&[
         Param::list("name", ParamType::Str).operand().aliases(&["package", "pkg"]).doc(

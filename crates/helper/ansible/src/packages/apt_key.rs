@@ -13,7 +13,6 @@ use std::io::Read as _;
 pub struct AptKey;
 
 static SPEC: Spec = Spec::new("apt_key", "Adds or removes a signing key that apt trusts.")
-    .visible_to_others()
     .params(&[
         Param::str("id").doc("Key ID or fingerprint."),
         Param::str("url").doc("URL to download the key from."),

@@ -20,10 +20,8 @@ use std::time::Duration;
 /// The `apt_repository` module.
 pub struct AptRepository;
 
-static SPEC: Spec = Spec::new("apt_repository", "Adds or removes an apt repository in one-line format.")
-    .visible_to_others()
-    .diff()
-    .params(&[
+static SPEC: Spec =
+    Spec::new("apt_repository", "Adds or removes an apt repository in one-line format.").diff().params(&[
         Param::str("repo")
             .required()
             .doc("The repository: `deb [options] URI suite components`, or `ppa:OWNER/NAME`."),

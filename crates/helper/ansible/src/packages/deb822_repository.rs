@@ -17,7 +17,7 @@ const SOURCES: &str = "/etc/apt/sources.list.d";
 const KEYRINGS: &str = "/etc/apt/keyrings";
 
 static SPEC: Spec =
-    Spec::new("deb822_repository", "Adds or removes an apt repository in deb822 format.").visible_to_others().params(&[
+    Spec::new("deb822_repository", "Adds or removes an apt repository in deb822 format.").params(&[
         Param::bool("allow_downgrade_to_insecure")
             .doc("Accepts a repository that was signed before and no longer is."),
         Param::bool("allow_insecure").doc("Accepts a repository without a signature."),

@@ -19,7 +19,6 @@ use std::time::Duration;
 pub struct Dnf;
 
 static SPEC: Spec = Spec::new("dnf", "Installs, upgrades and removes packages of Fedora, Red Hat and related systems.")
-    .visible_to_others()
     .aliases(&["dnf5", "yum"])
     .params(&[
         Param::list("name", ParamType::Str).operand().aliases(&["pkg"]).default(ConstValue::List(&[])).doc(

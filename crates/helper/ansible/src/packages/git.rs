@@ -20,7 +20,6 @@ use std::path::Path;
 pub struct Git;
 
 static SPEC: Spec = Spec::new("git", "Clones a git repository, or updates the working copy to a version.")
-    .visible_to_others()
     .params(&[
         Param::path("dest").doc("Directory of the working copy. Required unless `clone` is false."),
         Param::str("repo")

@@ -15,7 +15,6 @@ use std::time::Duration;
 pub struct Package;
 
 static SPEC: Spec = Spec::new("package", "Installs and removes packages with the host's package manager.")
-    .visible_to_others()
     .diff()
     .any_params()
     .params(&[

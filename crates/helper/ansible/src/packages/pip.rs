@@ -48,8 +48,7 @@ static SPEC: Spec = Spec::new("pip", "Installs and removes Python packages.")
             .doc("Allows changes to Python packages that belong to the system's package manager."),
     ])
     .mutually_exclusive(&[&["name", "requirements"], &["executable", "virtualenv"]])
-    .required_one_of(&[&["name", "requirements"]])
-    .visible_to_others();
+    .required_one_of(&[&["name", "requirements"]]);
 
 impl Module for Pip {
     fn spec(&self) -> &'static Spec {

@@ -11,7 +11,6 @@ use std::io::Read as _;
 pub struct RpmKey;
 
 static SPEC: Spec = Spec::new("rpm_key", "Adds or removes a public key that rpm verifies packages with.")
-    .visible_to_others()
     .params(&[
         Param::str("state")
             .choices(&["absent", "present"])

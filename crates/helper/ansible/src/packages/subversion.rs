@@ -14,7 +14,6 @@ pub struct Subversion;
 
 static SPEC: Spec =
     Spec::new("subversion", "Checks out a Subversion repository, or updates the working copy to a revision.")
-        .visible_to_others()
         .params(&[
             Param::path("dest").doc("Path of the working copy."),
             Param::str("repo")

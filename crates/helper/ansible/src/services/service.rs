@@ -18,7 +18,6 @@ pub struct Service;
 
 static SPEC: Spec =
     Spec::new("service", "Starts, stops and enables services with the host's service manager.")
-        .visible_to_others()
         .check(CheckSupport::Exact)
         .params(&[
             Param::str("name").aliases(&["service", "unit"]).doc("Name of the service."),

@@ -22,7 +22,6 @@ pub struct SystemdService;
 
 static SPEC: Spec = Spec::new("systemd_service", "Starts, stops, enables and masks systemd units.")
     .aliases(&["systemd"])
-    .visible_to_others()
     .check(CheckSupport::Exact)
     .params(&[
         Param::str("name")

@@ -17,7 +17,6 @@ use std::time::Duration;
 pub struct Sysvinit;
 
 static SPEC: Spec = Spec::new("sysvinit", "Starts, stops and enables System V init scripts.")
-    .visible_to_others()
     .params(&[
         Param::str("name").operand().required().aliases(&["service"]).doc("Name of the init script."),
         Param::str("state")

@@ -16,7 +16,6 @@ use std::path::Path;
 pub struct Mount;
 
 static SPEC: Spec = Spec::new("mount", "Mounts and unmounts file systems, and manages their entries in `fstab`.")
-    .visible_to_others()
     .collection("ansible.posix")
     .params(&[
         Param::path("path").required().aliases(&["name"]).doc("The mount point."),

@@ -6,7 +6,6 @@
 
 use super::case::{Block, Case, Dice, Item, Kind, Seen, Spec, State};
 use crate::ahead::{self, EarlyForm};
-use crate::machines::Machines;
 use crate::notify::{self, HandlerIndex};
 use crate::outbox::Outbox;
 use crate::schedule::{Action, Included, Input, Rules, Schedule, StepFacts, StepResult};
@@ -210,9 +209,8 @@ impl<'a, 'b> Batch<'a, 'b> {
         let mut compiler = Compiler::default();
         let (program, handlers) =
             (compiler.program(&case.tasks, None), compiler.program(&case.handlers, None));
-        let machines = Machines::numbered(&case.machines[hosts.clone()]);
         Batch {
-            schedule: Schedule::new(program, handlers, rules, hosts.len(), machines),
+            schedule: Schedule::new(program, handlers, rules, hosts.len()),
             queues: hosts.clone().map(|_| VecDeque::new()).collect(),
             includes: BTreeMap::new(),
             outbox: Outbox::default(),
