@@ -3,7 +3,6 @@
 //! The crate `quorate-helper` knows them all, and submits its list to the linker. So the engine depends on no module.
 
 use super::Module;
-use super::renamed::first_name;
 use quorate_protocol::ContainerName;
 use quorate_value::Dict;
 use std::io;
@@ -57,7 +56,6 @@ pub fn connect_in(container: &ContainerName, host: &str, port: u16) -> io::Resul
 /// Finds a module by its short name, `ansible.builtin.NAME`, `ansible.legacy.NAME`, or its full name in its original or
 /// current collection.
 pub fn find(name: &str) -> Option<&'static dyn Module> {
-    let name = &*first_name(name);
     let (collection, short) = match name.rsplit_once('.') {
         Some((collection, short)) => (Some(collection), short),
         None => (None, name),

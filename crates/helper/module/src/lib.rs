@@ -17,7 +17,6 @@ mod kind;
 pub mod newer;
 pub(crate) mod outcome;
 pub mod regex;
-pub mod renamed;
 pub mod spec;
 
 pub use content::Spool;
