@@ -150,7 +150,7 @@ fn of_primary(clients: &Clients, own: &Patroni, question: &Question<'_>) -> Verd
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_planner::clients::{LeaderKey, MemberKey, PauseOwner, Settings, VipManager};
+    use quorate_planner::clients::{ClusterKeys, LeaderKey, MemberKey, PauseOwner, Settings, VipManager};
     use quorate_postgres::{Database, Sender, Synchronous, View};
     use std::time::{Duration, Instant};
 

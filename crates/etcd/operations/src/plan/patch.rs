@@ -45,15 +45,13 @@ pub(super) async fn check(call: &EtcdCall<'_>, file: &str, hosts: &[String]) -> 
     }
 
     let printed = String::from_utf8_lossy(&listed.stdout);
-    match hosts.iter().find(|host| printed.lines().all(|line| line.trim() != *host)) {
-        Some(host) => {
-            Err(refuse(format!("has no play for {host}: correct its `hosts`, or name the hosts to patch")))
-        }
-        None => {
-            let files = round::inputs(&child.inputs().map_err(cannot_start)?);
-            Ok(dict! {"changed" => false, "inputs" => parent::digest(&call.run.shared, &files)})
-        }
+    if let Some(host) = hosts.iter().find(|host| printed.lines().all(|line| line.trim() != *host)) {
+        return Err(refuse(format!(
+            "has no play for {host}: correct its `hosts`, or name the hosts to patch"
+        )));
     }
+    let files = round::inputs(&child.inputs().map_err(cannot_start)?);
+    Ok(dict! {"changed" => false, "inputs" => parent::digest(&call.run.shared, &files)})
 }
 
 /// The drain that a run needs to find on the host of a task.
