@@ -673,7 +673,9 @@ impl<'a> KnownNames<'a> {
                 any_host |= missing.is_empty() && !part.starts_with('!');
                 for nearest in missing {
                     if let Some(diag) = misspelt_group(plain, &nearest, play.hosts_span) {
-                        diags.push((true, diag));
+                        if diags.iter().all(|(_, earlier): &(bool, Diag)| earlier.message != diag.message) {
+                            diags.push((true, diag));
+                        }
                         continue;
                     }
                     let sure = !nearest.is_empty();

@@ -31,7 +31,7 @@ risks! {
     DEGRADED "degraded" "-e" "etcd_allow_degraded=true" "A member stops or leaves while another one is not healthy";
     SHRINK "shrink" "-e" "etcd_allow_shrink=true" "Fewer than three voters remain";
     FAILOVER "failover" "-e" "etcd_bound=false" "A PostgreSQL primary may step down";
-    LOST_ROWS "lost-rows" "-e" "etcd_allow_lost_rows=true" "A PostgreSQL instance that may lack confirmed rows can become the primary";
+    LOST_ROWS "lost-rows" "-e" "etcd_allow_lost_rows=true" "A replica that lacks rows may become the primary";
     BROKEN_CLIENTS "broken-clients" "-e" "etcd_client_ready=false" "Clients that do not work, or get locked out, stop nothing";
     EMPTY_CLUSTER "empty-cluster" "-e" "etcd_sync_create=true" "An empty cluster is created, although an earlier one had data";
     NEW_KEYS "new-keys" "-e" "pki_new_keys=true" "A host gets a new key if the project lacks its present one";
