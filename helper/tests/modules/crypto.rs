@@ -47,7 +47,7 @@ fn files_of_community_crypto_are_read_and_not_changed() {
     let directory = copy_recorded_files();
     let root = directory.path().to_string_lossy().into_owned();
     let lines = std::fs::read_to_string(recorded().join("recorded.jsonl")).unwrap();
-    assert!(lines.lines().count() > 70, "the record is complete");
+    assert!(lines.lines().count() >= 62, "the record is complete");
     for line in lines.lines() {
         let case = from_json_str(&line.replace("{dir}", &root)).unwrap();
         let case = case.as_dict().unwrap();

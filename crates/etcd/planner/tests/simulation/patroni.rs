@@ -275,7 +275,7 @@ impl Database {
             primary: host.postgres == Postgres::Primary,
             database: quorate_postgres::Database {
                 identifier: Some(1),
-                view: (host.postgres == Postgres::Replica)
+                view: (host.postgres != Postgres::Down)
                     .then(|| Ok(View { receives: self.primary().is_some(), ..View::default() })),
                 ..quorate_postgres::Database::default()
             },
