@@ -53,8 +53,7 @@ pub fn connect_in(container: &ContainerName, host: &str, port: u16) -> io::Resul
     (catalogue().connect_in)(container, host, port)
 }
 
-/// Finds a module by its short name, `ansible.builtin.NAME`, `ansible.legacy.NAME`, or its full name in its original or
-/// current collection.
+/// Finds a module by its short name, `ansible.builtin.NAME`, `ansible.legacy.NAME`, or its full name in its collection.
 pub fn find(name: &str) -> Option<&'static dyn Module> {
     let (collection, short) = match name.rsplit_once('.') {
         Some((collection, short)) => (Some(collection), short),
